@@ -6,10 +6,8 @@
 import { expect, test } from 'vitest'
 import { type Random, seededRandom } from '../../src/base/random.ts'
 import { type TopicPartitions } from '../../src/log/coordinators/core/assignor/assignor.ts'
-import {
-  decideConsumerGroupHeartbeat,
-  decideRemoveMember,
-} from '../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideRemoveMember } from '../../src/log/coordinators/core/group/group-admin.ts'
 import { consumerGroupState } from '../../src/log/coordinators/core/group/consumer/consumer-group.ts'
 import { GroupStateMachine } from '../../src/log/coordinators/core/group/group-state-machine.ts'
 import {
@@ -20,7 +18,7 @@ import {
   toList,
   without,
 } from '../../src/log/coordinators/core/group/topic-partitions.ts'
-import { CoordinatorFixture } from '../unit/log/coordinators/core/coordinator-fixture.ts'
+import { CoordinatorFixture, formats } from '../unit/log/coordinators/core/coordinator-fixture.ts'
 
 class Member {
   readonly id: string
@@ -155,7 +153,7 @@ test('replaying only the newest record of each key gives the same group state as
     newest.delete(key)
     newest.set(key, record)
   }
-  const compacted = new GroupStateMachine()
+  const compacted = new GroupStateMachine(formats)
   for (const record of newest.values()) compacted.replay(record)
   expect(compacted.group('g')).toEqual(coordinator.groups.group('g'))
 })

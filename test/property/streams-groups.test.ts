@@ -11,9 +11,8 @@ import {
   type TopologySpec,
 } from '../../src/protocol/core/api/streams-tasks.ts'
 import { type TopicPartitions } from '../../src/log/coordinators/core/assignor/assignor.ts'
-import { decideRemoveMember } from '../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideRemoveMember } from '../../src/log/coordinators/core/group/group-admin.ts'
 import { GroupStateMachine } from '../../src/log/coordinators/core/group/group-state-machine.ts'
-import { groupRecordCodec } from '../../src/log/coordinators/core/group/record-codec.ts'
 import {
   areSamePartitions,
   noPartitions,
@@ -26,7 +25,11 @@ import {
   tasksIn,
   toTaskSets,
 } from '../../src/features/streams/core/coordinator/tasks.ts'
-import { CoordinatorFixture } from '../unit/log/coordinators/core/coordinator-fixture.ts'
+import {
+  CoordinatorFixture,
+  codec,
+  formats,
+} from '../unit/log/coordinators/core/coordinator-fixture.ts'
 
 const blank = {
   sourcePatterns: [],
@@ -238,9 +241,9 @@ test('replaying only the newest record of each key, in Kafka’s format, gives t
     newest.delete(key)
     newest.set(key, record)
   }
-  const compacted = new GroupStateMachine()
+  const compacted = new GroupStateMachine(formats)
   for (const record of newest.values()) {
-    const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
+    const read = codec.decode(codec.encode(record))
     if (read !== undefined) compacted.replay(read)
   }
   expect(compacted.group('g')).toEqual(coordinator.groups.group('g'))

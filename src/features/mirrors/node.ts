@@ -2,6 +2,7 @@
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { mirrorService } from './broker/mirror-service.ts'
 import { plaintextMirrors } from './core/plaintext-credentials.ts'
+import { OffsetFence } from './broker/offset-fence.ts'
 import { decideAlterMirror, decideNoteCopies } from './core/controller/alter.ts'
 import { decideSyncMirror } from './core/controller/sync.ts'
 
@@ -13,6 +14,7 @@ export const mirrors: NodeFeature = {
       'note-copies': decideNoteCopies,
     },
   },
+  groups: ({ ports }, coordinator) => new OffsetFence(ports.entropy, coordinator),
   broker: mirrorService,
   securityGaps: plaintextMirrors,
 }

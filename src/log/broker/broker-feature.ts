@@ -4,14 +4,14 @@
  */
 import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
 import { type GroupCoordinator } from '../coordinators/group-coordinator.ts'
-import { type GroupFeature } from '../coordinators/group-feature.ts'
+import { type GroupAccess, type GroupFeature } from '../coordinators/group-feature.ts'
 import { type TransactionCoordinator } from '../coordinators/transaction-coordinator.ts'
 import { type BrokerDeps } from './broker-deps.ts'
 import { type BrokerService } from './broker-services.ts'
 
 export interface BrokerFeature {
   /** The feature's part of the group coordinator, such as a group type. */
-  readonly groups?: (deps: BrokerDeps) => GroupFeature
+  readonly groups?: (deps: BrokerDeps, coordinator: GroupAccess) => GroupFeature
   readonly broker?: NewService
 }
 

@@ -8,7 +8,7 @@ import { type ApiName, type Apis } from '../../protocol/core/api/apis.ts'
 import { reject, type Outcome } from '../../protocol/core/api/error-code.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import { type StateMachine } from '../state-machine/core/state-machine.ts'
-import { GroupCoordinator, groupPlan } from '../coordinators/group-coordinator.ts'
+import { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import { MarkerWriter } from '../coordinators/marker-writer.ts'
 import { TransactionCoordinator, transactionPlan } from '../coordinators/transaction-coordinator.ts'
 import { LogCleaner } from '../partitions/log-cleaner.ts'
@@ -30,13 +30,11 @@ import { type GroupPosition } from './broker-services.ts'
 import { UnreadOffsets } from './unread-offsets.ts'
 import { assertHandlers, dispatch } from './handlers/dispatch.ts'
 import { type HandlerDeps } from './handlers/handler-deps.ts'
-import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { requireCurrent } from './handlers/catch-up.ts'
 import { MissingTopicLog } from './handlers/missing-topic-log.ts'
 import { type BrokerState } from './registration-state.ts'
 import { ReplicaCheckpoints } from './replica-checkpoints.ts'
-import { shareStorage } from '../../features/queues/broker/share/share-storage.ts'
 import { groupConfig } from '../../config/settings/group-settings.ts'
 import { PeerMetadata } from './health/peer-metadata.ts'
 import { HealthReporter } from './health/health-reporter.ts'
@@ -53,7 +51,6 @@ export interface BrokerStatus {
   readonly leaderCount: number
 }
 
-const topicsTimeoutMs = 10_000
 /** How long compaction waits for the replicas to take over an image's configs. */
 const applyMsMax = 2000
 
@@ -73,19 +70,13 @@ export class Broker {
       settings,
       wheel,
       background,
-      coordinator: coordinate(deps, groupPlan),
+      coordinate: (plan) => coordinate(deps, plan),
       image: () => metadata.current(),
       isAboutToLead: (id) => deps.newLeaders.isPending(id),
       authorizer: options.authorizer,
       addToTransaction: deps.addPartitions,
-      createTopics: async (topics, { onTopicCreated }) => {
-        const deadlineAtMs = ports.clock.nowMs() + topicsTimeoutMs
-        const [rejected] = await createTopics(deps, topics, { deadlineAtMs, onTopicCreated })
-        return rejected?.[1]
-      },
       configOf: (groupId) => groupConfig(metadata.current(), deps.nodeConfig, groupId),
-      shareStorage: shareStorage(deps),
-      features: features.flatMap((feature) => feature.groups?.(deps) ?? []),
+      features: (access) => features.flatMap((feature) => feature.groups?.(deps, access) ?? []),
     })
     const transactions = new TransactionCoordinator({
       ports,

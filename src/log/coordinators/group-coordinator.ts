@@ -13,8 +13,6 @@ import {
 } from '../../protocol/core/api/group-offsets.ts'
 import { type ExplainResponse } from '../../protocol/core/api/explain.ts'
 import { offsetsTopic } from '../../protocol/core/api/internal-topics.ts'
-import { type OffsetShard } from '../../features/mirrors/core/api/mirrors.ts'
-import { type HandledBy } from '../../protocol/core/api/operations.ts'
 import { type CoordinatorMarker } from '../../protocol/core/api/stale-marker.ts'
 import { type AddPartitionsToTransactionResponse } from '../../protocol/core/api/transactions.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
@@ -55,33 +53,35 @@ import { CommitsInFlight } from './commits-in-flight.ts'
 import { GroupHistory } from './group-history.ts'
 import { OpenShards, type ServiceLookup } from './open-shards.ts'
 import { ShardWaits, type ShardWaitsDeps } from './shard-waits.ts'
-import { ShareOffsets, type ShareStorage } from '../../features/queues/broker/share-offsets.ts'
 import { StateBudget } from './core/state-budget.ts'
-import { groupGrowthOf, type GrowthLookups } from './core/group/group-growth.ts'
-import { type GroupFeature } from './group-feature.ts'
-
-/** The state machine that runs on each partition of `__consumer_offsets`. */
-export const groupPlan: StateMachineSpec<GroupStateMachine, GroupRecord> = {
-  topic: offsetsTopic,
-  createStateMachine: () => new GroupStateMachine(),
-  codec: groupRecordCodec,
-}
+import {
+  groupGrowthOf,
+  type GrowthLookups,
+  addedBytes,
+  type GrowthEstimates,
+} from './core/group/group-growth.ts'
+import {
+  type GroupFeature,
+  type DeleteGroups,
+  type GroupAccess,
+  type GroupApi,
+  type GroupHandler,
+  type GroupHandlers,
+} from './group-feature.ts'
+import { present } from '../../base/assert.ts'
+import { rulesLookup } from './core/group/consumer/consumer-rules.ts'
 
 /** How long ListGroups waits for shards that are still loading. */
 export const loadMsMax = 1000
 /** The most shards that are queried concurrently. Each read waits for a round trip to the followers. */
 const shardConcurrencyMax = 64
 
-/** The APIs that the group coordinator handles. */
-export type GroupApi = HandledBy<'group-coordinator'>
-
-type Handler<A extends GroupApi> = (
-  request: Apis[A]['request'],
-  context: RequestContext,
-) => PromiseLike<Outcome<Apis[A]['response']>>
-
-export interface GroupCoordinatorOptions extends ShardWaitsDeps {
-  readonly features: readonly GroupFeature[]
+export interface GroupCoordinatorOptions extends Omit<ShardWaitsDeps, 'coordinator'> {
+  readonly features: (coordinator: GroupAccess) => readonly GroupFeature[]
+  /** Runs a state machine on each partition of its topic. */
+  readonly coordinate: (
+    plan: StateMachineSpec<GroupStateMachine, GroupRecord>,
+  ) => ShardWaitsDeps['coordinator']
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: GroupServiceDeps['time']
   readonly wheel: TimerWheel
@@ -89,10 +89,7 @@ export interface GroupCoordinatorOptions extends ShardWaitsDeps {
   readonly authorizer: Authorizer | undefined
   /** Adds a partition to a producer's transaction. */
   readonly addToTransaction: AddPartitionsToTransaction
-  /** Creates the internal topics of a streams group. */
-  readonly createTopics: GroupServiceDeps['createTopics']
   readonly configOf: GroupServiceDeps['configOf']
-  readonly shareStorage: ShareStorage
 }
 
 interface WithGroups<G> {
@@ -101,31 +98,20 @@ interface WithGroups<G> {
 
 export class GroupCoordinator {
   readonly budget: StateBudget
-  readonly #options: GroupCoordinatorOptions
+  readonly #options: GroupCoordinatorOptions & ShardWaitsDeps
   readonly #shards: OpenShards
   readonly #waits: ShardWaits
   readonly #history: GroupHistory
-  readonly #shares: ShareOffsets
+  readonly #features: readonly GroupFeature[]
+  readonly #handlers: GroupHandlers
+  readonly #estimates: GrowthEstimates
   #topics: { readonly image: MetadataImage; readonly topics: SubscriptionResolver } | undefined
 
-  readonly #handlers: { readonly [A in GroupApi]: Handler<A> } = {
+  readonly #builtInHandlers: GroupHandlers = {
     'consumer-group-heartbeat': (request, context) =>
       this.#withService(request, async (service) =>
         service.consumerGroupHeartbeat(request, context),
       ),
-    'streams-group-heartbeat': (request, context) =>
-      this.#withService(request, async (service) =>
-        service.streamsGroupHeartbeat(request, context),
-      ),
-    'share-group-heartbeat': async (request, context) =>
-      (await this.#shares.refuseJoin(request, context)) ??
-      this.#withService(
-        request,
-        async (service) =>
-          this.#shares.refuseBusy(request.groupId) ?? service.shareGroupHeartbeat(request, context),
-      ),
-    'describe-share-offsets': async (request, context) => this.#shares.describe(request, context),
-    'alter-share-offsets': async (request, context) => this.#shares.alter(request, context),
     'join-group': (request, context) =>
       this.#withService(request, async (service) => service.join(request, context)),
     'sync-group': (request, context) =>
@@ -146,7 +132,7 @@ export class GroupCoordinator {
       return outcome
     },
     'fetch-offsets': (request, context) => {
-      const fetch = (): ReturnType<Handler<'fetch-offsets'>> =>
+      const fetch = (): ReturnType<GroupHandler<'fetch-offsets'>> =>
         this.#decide(request, context, (view) => decideFetchOffsets(view, request))
       const held =
         request.awaitsCoordinator && this.#waits.hold(request.groupId, context.deadlineAtMs)
@@ -156,18 +142,15 @@ export class GroupCoordinator {
       this.#withService(request, async (service) => service.deleteOffsets(request, context)),
     'describe-groups': async ({ groupIds }, context) =>
       this.#decideEach(groupIds, context, decideDescribeGroups, unknownGroup),
-    'delete-groups': async ({ groupIds }, context) =>
-      this.#shares.delete(groupIds, context, async (ids) =>
-        this.#decideEach(ids, context, decideDeleteGroups, (groupId) => ({ groupId })),
-      ),
+    'delete-groups': async ({ groupIds }, context) => this.#delete(groupIds, context),
     'list-groups': async (request, context) => this.#list(request, context),
   }
 
   readonly #lookups: GrowthLookups = {
     stateOf: (id) => this.#options.coordinator.peek(this.#partitionOf(id)),
-    reportsOf: (id) => {
+    shardOf: (id) => {
       const found = this.#serviceForPartition(this.#partitionOf(id))
-      return 'value' in found ? found.value.storeReports : undefined
+      return 'value' in found ? found.value : undefined
     },
     familyBytesOf: (id) => this.#options.coordinator.sum((groups) => groups.familyBytes(id)),
     nameOf: (id) => this.#options.image().topics.get(id)?.name,
@@ -176,20 +159,57 @@ export class GroupCoordinator {
   readonly #committing = new CommitsInFlight()
 
   constructor(options: GroupCoordinatorOptions) {
-    this.#options = options
-    this.#waits = new ShardWaits(options)
     const topics = (): SubscriptionResolver => this.#currentTopics()
-    this.#history = new GroupHistory({ clock: options.ports.clock, topics })
-    const settings = groupSettingsOf(options.settings)
-    this.#shards = new OpenShards({ ...options, settings, topics, history: this.#history })
-    const used = (): number => options.coordinator.sum((one) => one.bytes()) + this.#shards.bytes()
-    this.budget = new StateBudget('groups', options.settings['coordinator.state.max.bytes'], used)
-    this.#shares = new ShareOffsets({
+    const history = new GroupHistory({
+      clock: options.ports.clock,
       topics,
-      history: this.#history,
-      storage: options.shareStorage,
-      decide: async (groupId, context, decide) => this.#decide({ groupId }, context, decide),
+      rulesOf: (group) => rulesOf(group),
     })
+    this.#history = history
+    this.#features = options.features({
+      topics,
+      history,
+      configOf: options.configOf,
+      withShard: (groupId, serve) => this.#withService({ groupId }, serve),
+      decide: (groupId, context, decide) => this.#decide({ groupId }, context, decide),
+      decideOnAll: async (decide, deadlineAtMs) => this.#decideOnAll(decide, deadlineAtMs),
+    })
+    this.#handlers = this.#features.reduce(
+      (all, one) => ({ ...all, ...one.handlers }),
+      this.#builtInHandlers,
+    )
+    this.#estimates = this.#features.reduce(
+      (all, one) => ({ ...all, ...one.addedBytes }),
+      addedBytes,
+    )
+    const groupTypes = this.#features.flatMap((feature) => feature.groupType ?? [])
+    const commitRules = this.#features.flatMap((feature) => feature.commitRule ?? [])
+    const rulesOf = rulesLookup(groupTypes)
+    const coordinator = options.coordinate({
+      topic: offsetsTopic,
+      createStateMachine: () => new GroupStateMachine(groupTypes),
+      codec: groupRecordCodec(groupTypes),
+    })
+    this.#options = { ...options, coordinator }
+    this.#waits = new ShardWaits(this.#options)
+    const settings = groupSettingsOf(options.settings)
+    this.#shards = new OpenShards({
+      ...options,
+      settings,
+      topics,
+      history,
+      groupTypes,
+      rulesOf,
+      commitRules,
+    })
+    const used = (): number => coordinator.sum((one) => one.bytes()) + this.#shards.bytes()
+    this.budget = new StateBudget('groups', options.settings['coordinator.state.max.bytes'], used)
+  }
+
+  /** Returns what a feature brought, so that its broker service can call it. */
+  find<F extends GroupFeature>(type: new (...args: never[]) => F): F {
+    const found = this.#features.find((feature): feature is F => feature instanceof type)
+    return present(found, 'a feature of the group coordinator')
   }
 
   /** Handles a request, provided that this broker is the group's coordinator. */
@@ -198,10 +218,11 @@ export class GroupCoordinator {
     request: Apis[A]['request'],
     context: RequestContext,
   ): PromiseLike<Outcome<Apis[A]['response']>> {
-    const growth = groupGrowthOf(api, request, this.#lookups)
+    const growth = groupGrowthOf(api, request, this.#estimates, this.#lookups)
     const rejection = growth && this.budget.admit(context, growth)
     if (rejection !== undefined) return Promise.resolve(rejection)
-    return this.#handlers[api](request, context)
+    const handler: GroupHandler<A> | undefined = this.#handlers[api]
+    return present(handler, 'the handler of a group operation')(request, context)
   }
 
   /** Returns up to `countMax` committed offsets of this coordinator's groups. Those of abandoned groups come last. */
@@ -263,22 +284,6 @@ export class GroupCoordinator {
       (view) => decided([], committedPositions(view, Infinity)),
       deadlineAtMs,
     )
-  }
-
-  /**
-   * Calls `GroupShardService.fenceMirror` on each shard of this broker. A shard that does not respond in time is
-   * omitted.
-   */
-  async fenceMirror(sourceId: string, deadlineAtMs: number): Promise<readonly OffsetShard[]> {
-    const { coordinator } = this.#options
-    await coordinator.loaded(loadMsMax)
-    const shards: OffsetShard[] = []
-    await mapBounded(shardConcurrencyMax, [...coordinator.loadedShards()], async (shard) => {
-      const service = await this.#shards.serviceOf(shard)
-      const read = service.ok ? await service.value.fenceMirror(sourceId, deadlineAtMs) : service
-      if (read.ok) shards.push({ partition: shard.partition, ...read.value })
-    })
-    return shards
   }
 
   /** Returns the events of a group since this broker became its coordinator. */
@@ -418,6 +423,32 @@ export class GroupCoordinator {
     decide: (view: GroupsView) => GroupDecision<T>,
   ): PromiseLike<Outcome<T>> {
     return this.#withService(request, (service) => service.execute(decide, deadlineAtMs, principal))
+  }
+
+  async #decideOnAll<T>(
+    decide: (view: GroupsView) => GroupDecision<T>,
+    deadlineAtMs: number,
+  ): Promise<ReadonlyMap<PartitionIndex, T>> {
+    const { coordinator } = this.#options
+    await coordinator.loaded(loadMsMax)
+    const results = new Map<PartitionIndex, T>()
+    await mapBounded(shardConcurrencyMax, [...coordinator.loadedShards()], async (shard) => {
+      const service = await this.#shards.serviceOf(shard)
+      const outcome = service.ok ? await service.value.execute(decide, deadlineAtMs) : service
+      if (outcome.ok) results.set(shard.partition, outcome.value)
+    })
+    return results
+  }
+
+  /** Deletes groups inside the `deleteGroups` of each feature. */
+  async #delete(groupIds: readonly string[], context: RequestContext): ReturnType<DeleteGroups> {
+    let remove: DeleteGroups = async (ids) =>
+      this.#decideEach(ids, context, decideDeleteGroups, (groupId) => ({ groupId }))
+    for (const feature of this.#features) {
+      const inner = remove
+      remove = async (ids) => feature.deleteGroups?.(ids, context, inner) ?? inner(ids)
+    }
+    return remove(groupIds)
   }
 
   /**

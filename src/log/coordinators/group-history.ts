@@ -9,6 +9,7 @@ import { changesBetween, type RedactedEvent } from './core/group/history.ts'
 import { type SubscriptionResolver } from './core/group/subscription-resolver.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { PastEvents } from './past-events.ts'
+import { type GroupsView } from './core/group/view.ts'
 
 const keyCountMax = 1000
 
@@ -22,14 +23,20 @@ interface ObservedGroup {
 export class GroupHistory {
   readonly #clock: Clock
   readonly #topics: () => SubscriptionResolver
+  readonly #rulesOf: GroupsView['rulesOf']
   readonly #events = new PastEvents<PastEvent & { readonly redacted: RedactedEvent | undefined }>()
   readonly #seen = new RecentMap<string, ObservedGroup>(keyCountMax)
   /** The reasons for upcoming member removals, by group and member. */
   readonly #reasons = new RecentMap<string, string>(keyCountMax)
 
-  constructor(deps: { readonly clock: Clock; readonly topics: () => SubscriptionResolver }) {
+  constructor(deps: {
+    readonly clock: Clock
+    readonly topics: () => SubscriptionResolver
+    readonly rulesOf: GroupsView['rulesOf']
+  }) {
     this.#clock = deps.clock
     this.#topics = deps.topics
+    this.#rulesOf = deps.rulesOf
   }
 
   /** Records the reason that a member is about to be removed. */
@@ -46,6 +53,7 @@ export class GroupHistory {
     const seen = this.#seen.get(groupId)
     const changes = changesBetween(seen === undefined ? before : seen.group, after, {
       topics: this.#topics(),
+      rulesOf: this.#rulesOf,
       removalReason: (memberId) => this.#reasons.get(`${groupId}/${memberId}`),
     })
     let cause = seen?.cause

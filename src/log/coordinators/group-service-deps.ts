@@ -1,23 +1,21 @@
 /** The dependencies that the group services of all coordinator shards on a broker share. */
-import { type ItemError } from '../../protocol/core/api/error-code.ts'
-import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import { type GroupConfig } from '../../config/settings/group-settings.ts'
 import { type GroupSettings } from './core/group/settings.ts'
 import {
   type MemberAuthorizer,
   type SubscriptionResolver,
 } from './core/group/subscription-resolver.ts'
-import { type MissingTopic } from '../../features/streams/core/coordinator/plan-topology.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type SteadyTime } from '../../runtime/steady-time.ts'
 import { type TimerWheel } from '../../runtime/timer-wheel.ts'
 import { type GroupHistory } from './group-history.ts'
+import { type FeatureRules, type GroupsView } from './core/group/view.ts'
 
 /** The commit timeout for writes that have no request deadline, like Kafka's `offsets.commit.timeout.ms`. */
 export const commitTimeoutMs = 5000
 
-export interface GroupServiceDeps {
+export interface GroupServiceDeps extends Pick<GroupsView, 'rulesOf' | 'commitRules'> {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   /** Clock used to expire committed offsets. */
   readonly time: SteadyTime
@@ -31,9 +29,6 @@ export interface GroupServiceDeps {
   /** Undefined if authorization is disabled. */
   readonly authorizer: MemberAuthorizer | undefined
   readonly history: GroupHistory
-  /** Creates the internal topics of a streams group. A topic that already exists is not an error. */
-  readonly createTopics: (
-    topics: readonly MissingTopic[],
-    context: RequestContext,
-  ) => Promise<ItemError | undefined>
+  /** The group types that features bring. */
+  readonly groupTypes: readonly FeatureRules[]
 }

@@ -27,11 +27,6 @@ import {
   type DeleteOffsetsRequest,
   type DeleteOffsetsResponse,
 } from '../../protocol/core/api/group-offsets.ts'
-import {
-  type StreamsGroupHeartbeatRequest,
-  type StreamsGroupHeartbeatResponse,
-} from '../../features/streams/core/api/streams-groups.ts'
-import { type OffsetShard } from '../../features/mirrors/core/api/mirrors.ts'
 import { type CoordinatorMarker } from '../../protocol/core/api/stale-marker.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import {
@@ -43,7 +38,6 @@ import {
 import { type ClassicGroup, type ClassicGroupWrite } from './core/group/classic/classic-group.ts'
 import { type ConsumerGroup } from './core/group/consumer/consumer-group.ts'
 import { type Caller } from './core/group/consumer/consumer-heartbeat.ts'
-import { groupTombstones } from './core/group/group-admin.ts'
 import { type Group, type GroupStateMachine } from './core/group/group-state-machine.ts'
 import {
   decideCommitOffsets,
@@ -52,13 +46,14 @@ import {
   rejectStaleEnd,
   type TransactionEnd,
 } from './core/group/offsets.ts'
-import {
-  fencedMirrorCommit,
-  offsetsOnMirrorTopics,
-} from '../../features/mirrors/core/mirror-offsets.ts'
 import { decideExpireOffsets } from './core/group/offset-expiry.ts'
 import { type GroupRecord } from './core/group/records.ts'
-import { type GroupDecision, type GroupsView, hasMembers } from './core/group/view.ts'
+import {
+  type GroupDecision,
+  type GroupsView,
+  hasMembers,
+  rejectReservedId,
+} from './core/group/view.ts'
 import { decided } from '../state-machine/core/state-machine.ts'
 import { type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { ClassicGroupService, coordinatorMoved } from './classic-group-service.ts'
@@ -67,23 +62,18 @@ import { commitTimeoutMs, type GroupServiceDeps } from './group-service-deps.ts'
 import { HeartbeatHandler } from './heartbeat-handler.ts'
 import { MemberTracker } from './member-tracker.ts'
 import { OffsetExpiryTracker } from './offset-expiry-tracker.ts'
-import { rejectShareGroupId } from '../../features/queues/core/coordinator/share-decisions.ts'
-import {
-  type ShareGroupHeartbeatRequest,
-  type ShareGroupHeartbeatResponse,
-} from '../../features/queues/core/api/share-groups.ts'
+import { isReconciled } from './core/group/group-format.ts'
+import { entryBytes } from './core/state-budget.ts'
 
 export class GroupShardService {
+  readonly groups: GroupStateMachine
+  readonly heartbeats: HeartbeatHandler
   readonly #shard: CoordinatorShard<GroupStateMachine, GroupRecord>
-  readonly #groups: GroupStateMachine
   readonly #deps: GroupServiceDeps
   readonly #classic: ClassicGroupService
   readonly #members: MemberTracker
   readonly #endedTransactions: EndedTransactions
-  readonly #heartbeats: HeartbeatHandler
   readonly #expiry: OffsetExpiryTracker
-  /** By source cluster: the token that a mirror's commits must carry. A new coordinator has none, and so rejects all older commits. */
-  readonly #mirrorFences = new Map<string, string>()
 
   private constructor(
     shard: CoordinatorShard<GroupStateMachine, GroupRecord>,
@@ -91,7 +81,7 @@ export class GroupShardService {
     deps: GroupServiceDeps,
   ) {
     this.#shard = shard
-    this.#groups = groups
+    this.groups = groups
     this.#deps = deps
     this.#expiry = new OffsetExpiryTracker(() => groups.ids(), deps.settings)
     this.#endedTransactions = new EndedTransactions(deps.ports.clock)
@@ -101,13 +91,14 @@ export class GroupShardService {
     })
     this.#members = new MemberTracker({
       ...deps,
+      shard: this,
       groups,
       classic: this.#classic,
-      heartbeats: () => this.#heartbeats,
+      heartbeats: () => this.heartbeats,
       signal: shard.signal,
       change: async (groupId, decide, deadlineAtMs) => this.#change(groupId, decide, deadlineAtMs),
     })
-    this.#heartbeats = new HeartbeatHandler({
+    this.heartbeats = new HeartbeatHandler({
       ...deps,
       groups,
       sessions: this.#members.sessions,
@@ -138,7 +129,7 @@ export class GroupShardService {
       () => {
         service.#members.sessions.close()
         service.#classic.close(coordinatorMoved)
-        service.#heartbeats.close()
+        service.heartbeats.close()
       },
       { once: true },
     )
@@ -147,13 +138,16 @@ export class GroupShardService {
     return { ok: true, value: service }
   }
 
-  get storeReports(): GroupsView['storeReports'] {
-    return this.#heartbeats.storeReports
+  /** The estimated memory of the state that is not in the log. A join creates a classic group before it has any record. */
+  bytes(): number {
+    let bytes = this.#classic.active.size * entryBytes.group
+    for (const rules of this.#deps.groupTypes) bytes += rules.memoryBytes?.(this) ?? 0
+    return bytes
   }
 
-  /** The classic groups in memory. A join creates one before it has any record. */
-  classicCount(): number {
-    return this.#classic.active.size
+  /** See `MemberTracker.forgetUnlessMember`. A successful heartbeat needs no call. */
+  forgetUnlessMember(groupId: string, memberId: string): void {
+    this.#members.forgetUnlessMember(groupId, memberId)
   }
 
   /** Runs a decision and resolves once its records are committed. */
@@ -187,11 +181,13 @@ export class GroupShardService {
     { deadlineAtMs, principal }: RequestContext,
     coordinatorEpoch: number | undefined,
   ): PromiseLike<Outcome<CommitOffsetsResponse>> {
-    const { transaction, mirror } = request
+    const { transaction } = request
     return this.execute(
       (view) => {
-        if (mirror !== undefined && mirror.fence !== this.#mirrorFences.get(mirror.sourceId))
-          return decided([], fencedMirrorCommit(request))
+        for (const rule of view.commitRules) {
+          const fenced = rule.fence(view, request)
+          if (fenced !== undefined) return decided([], fenced)
+        }
         if (transaction === undefined) return decideCommitOffsets(view, request)
         const { producerId, producerEpoch, transactionalId } = transaction
         if (this.#endedTransactions.hasEnded(producerId, producerEpoch))
@@ -217,18 +213,6 @@ export class GroupShardService {
     return this.execute(decide, deadlineAtMs, principal)
   }
 
-  /** Reads the offsets on a mirror's topics, and fences the mirror's commits that are still in flight. */
-  async fenceMirror(
-    sourceId: string,
-    deadlineAtMs: number,
-  ): Promise<Outcome<Omit<OffsetShard, 'partition'>>> {
-    return this.execute((view) => {
-      const fence = this.#deps.ports.entropy.uuid()
-      this.#mirrorFences.set(sourceId, fence)
-      return decided([], { fence, offsets: offsetsOnMirrorTopics(view, sourceId) })
-    }, deadlineAtMs)
-  }
-
   /** Commits or discards a transaction's pending offsets. */
   async endTransaction(
     end: TransactionEnd & CoordinatorMarker,
@@ -244,21 +228,7 @@ export class GroupShardService {
     request: ConsumerGroupHeartbeatRequest,
     context: RequestContext,
   ): Promise<Outcome<ConsumerGroupHeartbeatResponse>> {
-    return this.#heartbeats.handleConsumer(request, this.#callerOf(context), context)
-  }
-
-  async streamsGroupHeartbeat(
-    request: StreamsGroupHeartbeatRequest,
-    context: RequestContext,
-  ): Promise<Outcome<StreamsGroupHeartbeatResponse>> {
-    return this.#heartbeats.handleStreams(request, this.#callerOf(context), context)
-  }
-
-  async shareGroupHeartbeat(
-    request: ShareGroupHeartbeatRequest,
-    context: RequestContext,
-  ): Promise<Outcome<ShareGroupHeartbeatResponse>> {
-    return this.#heartbeats.handleShare(request, this.#callerOf(context), context)
+    return this.heartbeats.handleConsumer(request, this.callerOf(context), context)
   }
 
   async join(
@@ -266,13 +236,14 @@ export class GroupShardService {
     context: RequestContext,
   ): Promise<Outcome<JoinGroupResponse>> {
     const { groupId } = request
-    const nameConflict = rejectShareGroupId({ groups: this.#groups }, groupId)
+    const { rulesOf } = this.#deps
+    const nameConflict = rejectReservedId({ groups: this.groups, rulesOf }, groupId)
     if (nameConflict !== undefined) return nameConflict
     const consumerGroup = this.#consumerGroup(groupId)
     if (consumerGroup === undefined) {
-      const group = this.#groups.group(groupId)
-      if (group?.type === 'streams' && group.members.size > 0) {
-        const message = `Group ${groupId} belongs to a Streams application.`
+      const group = this.groups.group(groupId)
+      if (isReconciled(group) && group.members.size > 0) {
+        const message = `Group ${groupId} belongs to ${rulesOf(group).usedBy}.`
         return reject('INCONSISTENT_GROUP_PROTOCOL', message)
       }
       const stored = group?.type === 'classic' ? group : undefined
@@ -280,7 +251,7 @@ export class GroupShardService {
       this.#expiry.markChanged(groupId)
       return this.#classic.join(this.#classic.activate(groupId, stored), request, context)
     }
-    const caller = this.#callerOf(context)
+    const caller = this.callerOf(context)
     const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideJoinConsumerGroup(view, group, { ...caller, request }),
     )
@@ -353,7 +324,7 @@ export class GroupShardService {
         ports.clock.nowMs() + commitTimeoutMs,
       )
       if (!outcome.ok) return 'failed'
-      if (!this.#groups.has(groupId) && !hasMembers(this.#view(this.#groups), groupId))
+      if (!this.groups.has(groupId) && !hasMembers(this.#view(this.groups), groupId))
         this.#classic.deactivate(groupId)
       const { expiredCount, dueInMs } = outcome.value
       if (expiredCount > 0) {
@@ -367,13 +338,13 @@ export class GroupShardService {
 
   /** For Kafka's clients, a group exists without members and offsets until the next check for expired offsets. */
   #keepListed(groupId: string): void {
-    if (this.#groups.group(groupId) !== undefined) return
+    if (this.groups.group(groupId) !== undefined) return
     this.#classic.activate(groupId, undefined).isListed = true
     this.#expiry.markChanged(groupId)
   }
 
   #decide<T>(decide: (view: GroupsView) => GroupDecision<T>): GroupDecision<T> {
-    const decision = decide(this.#view(this.#groups))
+    const decision = decide(this.#view(this.groups))
     if (!decision.ok) return decision
     for (const { type, groupId, value } of decision.records) {
       this.#expiry.markChanged(groupId)
@@ -386,11 +357,13 @@ export class GroupShardService {
   }
 
   #view(groups: GroupStateMachine): GroupsView {
-    const { ports, settings, topics, configOf } = this.#deps
+    const { ports, settings, topics, configOf, rulesOf, commitRules } = this.#deps
     return {
       groups,
       classic: this.#classic.active,
-      storeReports: this.#heartbeats.storeReports,
+      shard: this,
+      rulesOf,
+      commitRules,
       topics: topics(),
       settings,
       configOf,
@@ -399,7 +372,8 @@ export class GroupShardService {
     }
   }
 
-  #callerOf({ clientId, peer, principal }: RequestContext): Caller {
+  /** The sender of a request, as a member records it. */
+  callerOf({ clientId, peer, principal }: RequestContext): Caller {
     const { ports, authorizer } = this.#deps
     const caller = { clientId, host: peer, newMemberId: ports.entropy.uuid() }
     return authorizer === undefined ? caller : { ...caller, principal }
@@ -418,7 +392,7 @@ export class GroupShardService {
 
   /** Returns the group if the replicated state has it as a non-empty consumer group. */
   #consumerGroup(groupId: string): ConsumerGroup | undefined {
-    const group = this.#groups.group(groupId)
+    const group = this.groups.group(groupId)
     return group?.type === 'consumer' && group.members.size > 0 ? group : undefined
   }
 
@@ -458,7 +432,7 @@ export class GroupShardService {
       deadlineAtMs,
       principal,
     )
-    const after = this.#groups.group(groupId)
+    const after = this.groups.group(groupId)
     this.#deps.history.recordChange(groupId, before, after)
     if (!outcome.ok && outcome.code === 'REQUEST_TIMED_OUT' && after?.type !== 'classic')
       for (const id of after?.members.keys() ?? [])
@@ -476,10 +450,10 @@ export class GroupShardService {
       const before = groups.group(groupId)
       const isOther = before !== undefined && before.type !== 'classic'
       // The group was classic when this write was requested, but has since been converted.
-      if (isOther && (before.members.size > 0 || before.type === 'share')) {
+      if (isOther && (before.members.size > 0 || !isReconciled(before))) {
         return reject('REBALANCE_IN_PROGRESS', `Group ${groupId} is a ${before.type} group now.`)
       }
-      const ended = isOther ? groupTombstones(before) : []
+      const ended = isOther ? groups.tombstonesOf(before) : []
       const value = { ...group, changedAtMs: timeMs }
       return decided([...ended, { type: 'classic-group', groupId, value }], undefined)
     }

@@ -4,20 +4,20 @@
  */
 import { type Outcome } from '../../protocol/core/api/error-code.ts'
 import { mustRejoin } from './core/group/classic/classic-bridge.ts'
-import { decideRemoveMember } from './core/group/consumer/consumer-decisions.ts'
-import { type ConsumerGroup } from './core/group/consumer/consumer-group.ts'
+import { decideRemoveMember } from './core/group/group-admin.ts'
 import { type GroupStateMachine } from './core/group/group-state-machine.ts'
-import { type GroupDecision, type GroupsView } from './core/group/view.ts'
-import { type ShareGroup } from '../../features/queues/core/coordinator/share-group.ts'
-import { type StreamsGroup } from '../../features/streams/core/coordinator/streams-group.ts'
+import { type GroupDecision, type GroupsView, type ShardKey } from './core/group/view.ts'
 import { decided } from '../state-machine/core/state-machine.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ClassicGroupService } from './classic-group-service.ts'
 import { commitTimeoutMs, type GroupServiceDeps } from './group-service-deps.ts'
 import { type HeartbeatHandler } from './heartbeat-handler.ts'
 import { type SessionEnd, Sessions } from './sessions.ts'
+import { isReconciled, type ModernGroup } from './core/group/group-format.ts'
+import { noPartitions } from './core/group/topic-partitions.ts'
 
 interface MemberTrackerDeps extends GroupServiceDeps {
+  readonly shard: ShardKey
   readonly groups: GroupStateMachine
   readonly classic: ClassicGroupService
   /** A function, because the handler is created from this tracker's sessions. */
@@ -58,7 +58,7 @@ export class MemberTracker {
    */
   afterMemberChange(groupId: string, memberId: string): void {
     this.#deps.heartbeats().notifyChanged(groupId)
-    this.#deps.heartbeats().forgetUnlessMember(groupId, memberId)
+    this.forgetUnlessMember(groupId, memberId)
     const group = this.#deps.groups.group(groupId)
     if (group === undefined || group.type === 'classic') {
       this.sessions.forget(groupId, memberId)
@@ -67,6 +67,15 @@ export class MemberTracker {
     }
     this.#deps.classic.deactivate(groupId)
     this.#trackMember(group, memberId)
+  }
+
+  /** Drops what group types keep in memory about a client that is not one of their members. */
+  forgetUnlessMember(groupId: string, memberId: string): void {
+    const { groups, groupTypes, shard } = this.#deps
+    const group = groups.group(groupId)
+    for (const rules of groupTypes)
+      if (group?.type !== rules.type || !group.members.has(memberId))
+        rules.forgetMember?.(shard, groupId, memberId)
   }
 
   /** Starts the sessions of a stored group's members. */
@@ -79,38 +88,28 @@ export class MemberTracker {
     if (group !== undefined) for (const id of group.members.keys()) this.#trackMember(group, id)
   }
 
-  #trackShareMember({ id: groupId, members }: ShareGroup, memberId: string): void {
-    const sessionTimeoutMs = this.#deps.configOf(groupId)['share.session.timeout.ms']
-    const session = { sessionTimeoutMs, pendingSinceEpoch: undefined, rebalanceTimeoutMs: 0 }
-    if (members.has(memberId)) this.sessions.renew({ groupId, memberId, ...session })
-    else this.sessions.forget(groupId, memberId)
-  }
-
-  #trackMember(group: ConsumerGroup | StreamsGroup | ShareGroup, memberId: string): void {
-    if (group.type === 'share') {
-      this.#trackShareMember(group, memberId)
+  #trackMember(group: ModernGroup, memberId: string): void {
+    const groupId = group.id
+    if (!group.members.has(memberId)) {
+      this.sessions.forget(groupId, memberId)
       return
     }
-    const member = group.members.get(memberId)
-    if (member === undefined) {
-      this.sessions.forget(group.id, memberId)
-      return
-    }
-    const { state, epoch, revoking, rebalanceTimeoutMs } = member
+    const member = isReconciled(group) ? group.members.get(memberId) : undefined
     const consumer = group.type === 'consumer' ? group.members.get(memberId) : undefined
     const classic = consumer?.classic
     const mustReconcile =
       group.type === 'consumer' && consumer !== undefined && classic !== undefined
         ? mustRejoin(group, consumer)
-        : state === 'unrevoked'
-    const sessionMsOfGroup = this.#deps.configOf(group.id)[`${group.type}.session.timeout.ms`]
+        : member?.state === 'unrevoked'
+    const { rulesOf, configOf } = this.#deps
+    const sessionMsOfGroup = rulesOf(group).sessionTimeoutMs(configOf(groupId))
     this.sessions.renew({
-      groupId: group.id,
+      groupId,
       memberId,
       sessionTimeoutMs: classic?.sessionTimeoutMs ?? sessionMsOfGroup,
-      pendingSinceEpoch: mustReconcile ? epoch : undefined,
-      revoking,
-      rebalanceTimeoutMs,
+      pendingSinceEpoch: mustReconcile ? member?.epoch : undefined,
+      revoking: member?.revoking ?? noPartitions,
+      rebalanceTimeoutMs: member?.rebalanceTimeoutMs ?? 0,
     })
   }
 

@@ -5,7 +5,6 @@ import { type GroupRecord } from './core/group/records.ts'
 import { type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { type GroupServiceDeps } from './group-service-deps.ts'
 import { GroupShardService } from './group-shard-service.ts'
-import { entryBytes } from './core/state-budget.ts'
 
 type GroupShard = CoordinatorShard<GroupStateMachine, GroupRecord>
 
@@ -27,9 +26,7 @@ export class OpenShards {
   /** The estimated memory of the state that is not in the log. */
   bytes(): number {
     let bytes = 0
-    for (const found of this.all())
-      if ('value' in found)
-        bytes += found.value.classicCount() * entryBytes.group + found.value.storeReports.bytes()
+    for (const found of this.all()) if ('value' in found) bytes += found.value.bytes()
     return bytes
   }
 

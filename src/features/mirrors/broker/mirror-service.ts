@@ -6,13 +6,15 @@ import { forward } from '../../../log/broker/handlers/forward.ts'
 import { type WritePolicySource } from '../../../log/partitions/write-policies.ts'
 import { mirrorHealth } from '../core/health/mirror-health.ts'
 import { MirrorManager } from './mirror-manager.ts'
+import { OffsetFence } from './offset-fence.ts'
 
 export function mirrorService(deps: ServiceDeps): BrokerService {
   const { background, groups, metadata, peerConnections } = deps
   const { signal } = background
   const mirrors = new MirrorManager({
     ...deps,
-    fenceOffsets: async (sourceId, deadlineAtMs) => groups.fenceMirror(sourceId, deadlineAtMs),
+    fenceOffsets: async (sourceId, deadlineAtMs) =>
+      groups.find(OffsetFence).advance(sourceId, deadlineAtMs),
     applied: deps.replicas.applied,
     callController: async (api, request, deadlineAtMs) =>
       forward(deps, api, request, { deadlineAtMs, signal }),

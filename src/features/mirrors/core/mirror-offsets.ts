@@ -7,7 +7,8 @@ import {
   type CommitOffsetsResponse,
 } from '../../../protocol/core/api/group-offsets.ts'
 import { type LocalOffset } from './api/mirrors.ts'
-import { type GroupsView } from '../../../log/coordinators/core/group/view.ts'
+import { type GroupsView, type CommitItem } from '../../../log/coordinators/core/group/view.ts'
+import { type StoredOffset } from '../../../log/coordinators/core/group/records.ts'
 
 /**
  * Whether the source's offset replaces the local one. `sourceOffset` is undefined when the source has none.
@@ -27,6 +28,25 @@ export function acceptsMirroredOffset(
     local.offset < sourceOffset &&
     local.mirroredOffset !== sourceOffset
   )
+}
+
+/**
+ * Returns the `mirroredOffset` field to store for a mirror topic, or `ignore` for a mirror's commit that must not take
+ * effect.
+ */
+export function applyMirrorRules(
+  { groups, topics }: GroupsView,
+  { groupId, mirror }: CommitOffsetsRequest,
+  { topicId, partition, offset }: CommitItem,
+): Pick<StoredOffset, 'mirroredOffset'> | 'ignore' | undefined {
+  const sourceId = topics.mirrorSourceOf(topicId)
+  if (mirror !== undefined && mirror.sourceId !== sourceId) return 'ignore'
+  if (sourceId === undefined) return undefined
+  const stored = groups.offset(groupId, topics.byId(topicId)?.name ?? '', partition)
+  const local = (stored?.topicId ?? topicId) === topicId ? stored : undefined
+  if (mirror !== undefined && !acceptsMirroredOffset(local, offset)) return 'ignore'
+  const mirroredOffset = mirror === undefined ? local?.mirroredOffset : offset
+  return mirroredOffset === undefined ? undefined : { mirroredOffset }
 }
 
 /** The response to a mirror's commit that arrives after a newer synchronization round has read the offsets. */

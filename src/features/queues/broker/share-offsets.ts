@@ -27,13 +27,11 @@ import {
   type ShareStart,
   type ShareState,
 } from '../core/api/share-groups.ts'
-import { type SubscriptionResolver } from '../../../log/coordinators/core/group/subscription-resolver.ts'
-import { type GroupDecision, type GroupsView } from '../../../log/coordinators/core/group/view.ts'
 import { decideShareGroupIsEmpty } from '../core/coordinator/share-decisions.ts'
 import { type PartitionId } from '../../../log/partitions/core/fetch-session.ts'
 import { decodeShare, shareLag } from '../core/partition/saved-share.ts'
 import { decided } from '../../../log/state-machine/core/state-machine.ts'
-import { type GroupHistory } from '../../../log/coordinators/group-history.ts'
+import { type DeleteGroups, type GroupAccess } from '../../../log/coordinators/group-feature.ts'
 
 /** Access to `__share_group_state` and to partition leaders. */
 export interface ShareStorage {
@@ -50,16 +48,8 @@ export interface ShareStorage {
   ) => Promise<ReadonlyMap<string, Offset>>
 }
 
-interface ShareOffsetsDeps {
-  readonly topics: () => SubscriptionResolver
-  readonly history: GroupHistory
+interface ShareOffsetsDeps extends Pick<GroupAccess, 'topics' | 'history' | 'decide'> {
   readonly storage: ShareStorage
-  /** Runs a decision on the group's coordinator shard. */
-  readonly decide: <T>(
-    groupId: string,
-    context: RequestContext,
-    decide: (view: GroupsView) => GroupDecision<T>,
-  ) => Promise<Outcome<T>>
 }
 
 const resetAttemptCountMax = 3
@@ -151,7 +141,7 @@ export class ShareOffsets {
   async delete(
     groupIds: readonly string[],
     context: RequestContext,
-    remove: (groupIds: readonly string[]) => Promise<Outcome<DeleteGroupsResponse>>,
+    remove: DeleteGroups,
   ): Promise<Outcome<DeleteGroupsResponse>> {
     const rejections = new Map<string, Rejection>()
     const shareGroupIds: string[] = []

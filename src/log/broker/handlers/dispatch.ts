@@ -11,7 +11,7 @@ import {
   type BrokerApi,
 } from '../../../protocol/core/api/operations.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
-import { type GroupApi } from '../../coordinators/group-coordinator.ts'
+import { type GroupApi } from '../../coordinators/group-feature.ts'
 import { type TransactionApi } from '../../coordinators/transaction-coordinator.ts'
 import { PendingResponse } from '../../../ports/pending-response.ts'
 import { awaitNewLeaders } from './addressed-partitions.ts'

@@ -41,6 +41,7 @@ async function openService(
     },
   }
   const topics = () => fixture.view().topics
+  const { rulesOf } = fixture.view()
   const opened = await GroupShardService.open(shard, {
     ports,
     background,
@@ -53,8 +54,10 @@ async function openService(
       'consumer.session.timeout.ms': sessionTimeoutMs,
     }),
     authorizer: undefined,
-    history: new GroupHistory({ clock, topics }),
-    createTopics: async () => Promise.resolve(undefined),
+    history: new GroupHistory({ clock, topics, rulesOf }),
+    groupTypes: [],
+    rulesOf,
+    commitRules: [],
   })
   if (!opened.ok) throw new Error(opened.message)
   return opened.value

@@ -91,7 +91,7 @@ function agedRecordOf(topic: string, wallMs: number): KeyedRecord | undefined {
   if (topic === agedName) return {}
   if (topic === offsetsTopic) {
     const value = { epoch: oldEpoch, topicsHash: 0 }
-    return groupRecordCodec.encode({ type: 'consumer-group', groupId: agedName, value })
+    return groupRecordCodec([]).encode({ type: 'consumer-group', groupId: agedName, value })
   }
   if (topic !== transactionsTopic) return undefined
   const producerEpoch = producerEpochMax - remainingEpochCount - 1

@@ -4,10 +4,8 @@
  */
 import { partitionIndex } from '../../../../base/id.ts'
 import {
-  type DescribedGroup,
   joiningEpoch,
   leavingEpoch,
-  type ListedGroup,
   type TopicPartitionList,
 } from '../../../../protocol/core/api/consumer-groups.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
@@ -26,6 +24,8 @@ import {
   type GroupDecision,
   type GroupsView,
   hasGroup,
+  type FeatureRules,
+  type GroupDetails,
 } from '../../../../log/coordinators/core/group/view.ts'
 import {
   newShareGroup,
@@ -33,7 +33,25 @@ import {
   type ShareGroup,
   type ShareMember,
   type ShareRecord,
+  isShareGroup,
+  shareRecordCodec,
 } from './share-group.ts'
+
+export const shareRules: FeatureRules<ShareGroup, ShareMember, ShareRecord> = {
+  type: 'share',
+  ...shareRecordCodec,
+  create: newShareGroup,
+  replay: replayShare,
+  // A share group is never converted to another type, and it is deleted only when empty.
+  tombstones: ({ id }) => [{ type: 'share-group', groupId: id }],
+  usedBy: 'queue workers',
+  sessionTimeoutMs: (config) => config['share.session.timeout.ms'],
+  removeMember: shareMemberRemovalRecords,
+  stateOf: ({ members }) => (members.size === 0 ? 'Empty' : 'Stable'),
+  describe: describeShareGroup,
+  labelVerb: 'reads',
+  labelsOf: ({ topicNames }) => new Map(topicNames.map((topic) => [topic, topic])),
+}
 
 /** Handles ShareGroupHeartbeat. The first heartbeat creates the group. */
 export function decideShareGroupHeartbeat(
@@ -87,7 +105,7 @@ function validateHeartbeat(
   return reject('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has reached its maximum size.`)
 }
 
-export function shareMemberRemovalRecords(
+function shareMemberRemovalRecords(
   view: GroupsView,
   group: ShareGroup,
   memberId: string,
@@ -134,20 +152,10 @@ export function decideShareGroupIsEmpty(
  */
 function shareGroupOf(view: GroupsView, groupId: string): ShareGroup | Rejection {
   const group = view.groups.group(groupId)
-  if (group?.type === 'share') return group
+  if (isShareGroup(group)) return group
   if (!hasGroup(view, groupId)) return newShareGroup(groupId)
   const message = `Group ${groupId} exists and is not a share group. Use another group ID, or run: sluice group delete ${groupId}`
   return reject('GROUP_ID_NOT_FOUND', message)
-}
-
-/** Rejects a consumer, a Streams application or an offset commit that uses the ID of a share group. */
-export function rejectShareGroupId(
-  { groups }: Pick<GroupsView, 'groups'>,
-  groupId: string,
-): Rejection | undefined {
-  if (groups.group(groupId)?.type !== 'share') return undefined
-  const message = `Group ${groupId} is a share group, which only queue workers can use. Use another group ID, or run: sluice group delete ${groupId}`
-  return reject('INCONSISTENT_GROUP_PROTOCOL', message)
 }
 
 function assignmentOf(
@@ -161,20 +169,12 @@ function assignmentOf(
   })
 }
 
-export function listedShareGroup({ id, members }: ShareGroup): ListedGroup {
-  const state = members.size === 0 ? 'Empty' : 'Stable'
-  return { groupId: id, type: 'share', state, protocolType: 'share' }
-}
-
-export function describeShareGroup(
-  topics: SubscriptionResolver,
-  group: ShareGroup,
-): DescribedGroup {
+function describeShareGroup({ topics }: GroupsView, group: ShareGroup): GroupDetails {
   const { epoch } = group
   const members = Array.from(group.members.values(), ({ id, rackId, ...member }) => {
     const assignment = assignmentOf(topics, member.topicNames)
     const identity = { memberId: id, memberEpoch: epoch, ...(rackId !== undefined && { rackId }) }
     return { ...member, ...identity, isClassic: false, assignment, target: assignment }
   })
-  return { ...listedShareGroup(group), epoch, assignmentEpoch: epoch, assignor: 'simple', members }
+  return { epoch, assignmentEpoch: epoch, assignor: 'simple', members }
 }

@@ -9,6 +9,7 @@ import {
 } from '../../../../log/state-machine/core/state-machine.ts'
 import { decodeRecord, encodeRecord } from '../../../../protocol/kafka/core/records.ts'
 import { shareGroupRecords as schemas } from '../kafka/share-group-records.ts'
+import { type Group } from '../../../../log/coordinators/core/group/group-state-machine.ts'
 
 interface ShareMemberMetadata {
   readonly rackId?: string | undefined
@@ -44,8 +45,8 @@ export type ShareRecord =
       readonly value?: ShareMemberMetadata
     }
 
-export function isShareRecord(record: { readonly type: string }): record is ShareRecord {
-  return record.type.startsWith('share-')
+export function isShareGroup(group: Group | undefined): group is ShareGroup {
+  return group?.type === 'share'
 }
 
 export function newShareGroup(id: string): ShareGroup {

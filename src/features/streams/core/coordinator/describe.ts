@@ -3,25 +3,23 @@
  * consume.
  */
 import {
-  type DescribedGroup,
   type DescribedMember,
-  type ListedGroup,
   type TopicPartitionList,
 } from '../../../../protocol/core/api/consumer-groups.ts'
 import { partitionIndex } from '../../../../base/id.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'
 import { type SubscriptionResolver } from '../../../../log/coordinators/core/group/subscription-resolver.ts'
 import { noPartitions } from '../../../../log/coordinators/core/group/topic-partitions.ts'
-import { type GroupsView } from '../../../../log/coordinators/core/group/view.ts'
 import { sourceTopicsOf } from './plan-topology.ts'
 import { type StreamsGroup } from './streams-group.ts'
 import { parseRoleKey, toTaskSets } from './tasks.ts'
+import { type GroupDetails } from '../../../../log/coordinators/core/group/view.ts'
+import { type StreamsView } from './store-reports.ts'
 
-/** Returns the fields of a described group that ListGroups does not include. */
 export function describeStreams(
-  { topics, storeReports }: GroupsView,
+  { topics, storeReports }: StreamsView,
   group: StreamsGroup,
-): Omit<DescribedGroup, keyof ListedGroup | 'error'> {
+): GroupDetails {
   const { epoch, assignmentEpoch, topology, targets } = group
   const members = [...group.members.values()].map((member): DescribedMember => {
     const { id: memberId, instanceId, rackId, clientId, host, assigned, endpoint } = member

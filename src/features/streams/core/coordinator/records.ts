@@ -64,7 +64,3 @@ export type StreamsRecord =
       readonly memberId: string
       readonly value?: MemberProgress
     }
-
-export function isStreamsRecord(record: { readonly type: string }): record is StreamsRecord {
-  return record.type.startsWith('streams-')
-}

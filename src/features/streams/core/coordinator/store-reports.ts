@@ -6,6 +6,12 @@ import { type StreamsGroupHeartbeatRequest } from '../api/streams-groups.ts'
 import { type TaskOffset } from '../../../../protocol/core/api/streams-tasks.ts'
 import { excessBytes } from '../../../../log/coordinators/core/heap-bytes.ts'
 import { type Task, taskName } from './tasks.ts'
+import { type GroupsView } from '../../../../log/coordinators/core/group/view.ts'
+
+/** The input of the decisions about streams groups. */
+export interface StreamsView extends GroupsView {
+  readonly storeReports: StoreReports
+}
 
 /** Offsets by task name. */
 type Offsets = ReadonlyMap<string, TaskOffset>

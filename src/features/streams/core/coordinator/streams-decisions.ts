@@ -18,44 +18,48 @@ import {
   validateMemberEpoch,
   unknownMember,
 } from '../../../../log/coordinators/core/group/consumer/consumer-heartbeat.ts'
-import { groupTombstones } from '../../../../log/coordinators/core/group/group-admin.ts'
 import {
   areSamePartitions,
   noPartitions,
 } from '../../../../log/coordinators/core/group/topic-partitions.ts'
 import {
   type GroupDecision,
-  type GroupsView,
   hasMembers,
+  rejectReservedId,
 } from '../../../../log/coordinators/core/group/view.ts'
 import { rejectMemberWithoutMarkers } from './marker-fence.ts'
 import { type TopologyPlan } from './plan-topology.ts'
 import { type StreamsMemberMetadata, type StreamsRecord } from './records.ts'
 import { recoveryLagMax, StreamsDraft } from './streams-draft.ts'
-import { newStreamsGroup, type StreamsGroup, type StreamsMember } from './streams-group.ts'
+import {
+  newStreamsGroup,
+  type StreamsGroup,
+  type StreamsMember,
+  isStreamsGroup,
+} from './streams-group.ts'
 import { fromTaskSets, toTaskSets } from './tasks.ts'
-import { rejectShareGroupId } from '../../../queues/core/coordinator/share-decisions.ts'
+import { type StreamsView } from './store-reports.ts'
 
 /** The first heartbeat creates the group. It can replace a group of another type only if that group is empty. */
 export function decideStreamsGroupHeartbeat(
-  view: GroupsView,
+  view: StreamsView,
   request: StreamsGroupHeartbeatRequest,
   caller: Omit<Caller, 'newMemberId'>,
 ): GroupDecision<StreamsGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
   const rejection =
     validateRequest(request) ??
-    rejectShareGroupId(view, groupId) ??
+    rejectReservedId(view, groupId) ??
     rejectMemberWithoutMarkers(view, request)
   if (rejection !== undefined) return rejection
   const group = view.groups.group(groupId)
-  const before = group?.type === 'streams' ? group.members.get(memberId) : undefined
+  const before = isStreamsGroup(group) ? group.members.get(memberId) : undefined
   if (before === undefined && memberEpoch !== joiningEpoch) return unknownMember(groupId, memberId)
-  if (group?.type !== 'streams' && hasMembers(view, groupId)) {
+  if (!isStreamsGroup(group) && hasMembers(view, groupId)) {
     const message = `Group ${groupId} has members that do not use the streams protocol. Stop all of them first.`
     return reject('INCONSISTENT_GROUP_PROTOCOL', message)
   }
-  const draft = new StreamsDraft(group?.type === 'streams' ? group : newStreamsGroup(groupId), view)
+  const draft = new StreamsDraft(isStreamsGroup(group) ? group : newStreamsGroup(groupId), view)
   if (memberEpoch < 0) {
     const heartbeatIntervalMs = heartbeatIntervalMsOf(draft.config, 'streams')
     const response = { memberId, memberEpoch, heartbeatIntervalMs, recoveryLagMax, statuses: [] }
@@ -72,13 +76,14 @@ export function decideStreamsGroupHeartbeat(
   if (denial !== undefined) return denial
   const response = applyHeartbeat(draft, before, { view, request, caller })
   if ('code' in response) return response
-  const tombstones = group === undefined || group.type === 'streams' ? [] : groupTombstones(group)
+  const tombstones =
+    group === undefined || group.type === 'streams' ? [] : view.groups.tombstonesOf(group)
   return decided([...tombstones, ...draft.records], response)
 }
 
 /** Returns the records that remove a member, which releases its tasks immediately. */
 export function streamsMemberRemovalRecords(
-  view: GroupsView,
+  view: StreamsView,
   group: StreamsGroup,
   memberId: string,
 ): readonly StreamsRecord[] {
@@ -93,7 +98,7 @@ function applyHeartbeat(
   draft: StreamsDraft,
   before: StreamsMember | undefined,
   input: {
-    readonly view: GroupsView
+    readonly view: StreamsView
     readonly request: StreamsGroupHeartbeatRequest
     readonly caller: Pick<Caller, 'clientId' | 'host'>
   },
@@ -227,7 +232,7 @@ function updatedMetadata(
 function statusesOf(
   { group }: StreamsDraft,
   context: {
-    readonly view: GroupsView
+    readonly view: StreamsView
     readonly plan: TopologyPlan
     readonly member: StreamsMember | undefined
   },

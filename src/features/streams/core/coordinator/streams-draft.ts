@@ -6,7 +6,6 @@
 import { type TopologySpec } from '../../../../protocol/core/api/streams-tasks.ts'
 import { type GroupConfig } from '../../../../config/settings/group-settings.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'
-import { assignmentDelayMs } from '../../../../log/coordinators/core/group/assignment-delay.ts'
 import { joiningProgress } from '../../../../log/coordinators/core/group/consumer/consumer-group.ts'
 import {
   assertSafeStep,
@@ -22,7 +21,6 @@ import {
   areSamePartitions,
   noPartitions,
 } from '../../../../log/coordinators/core/group/topic-partitions.ts'
-import { type GroupsView } from '../../../../log/coordinators/core/group/view.ts'
 import { planTopology, type TopologyPlan } from './plan-topology.ts'
 import { type StreamsMemberMetadata, type StreamsRecord } from './records.ts'
 import {
@@ -30,9 +28,11 @@ import {
   replayStreams,
   streamsTarget,
   type StreamsGroup,
+  streamsDelayMs,
 } from './streams-group.ts'
 import { assignTasks } from './task-assignor.ts'
 import { taskName, tasksIn } from './tasks.ts'
+import { type StreamsView } from './store-reports.ts'
 
 /** A state store with at most this lag, in records, counts as caught up (Kafka's `acceptable.recovery.lag`). */
 export const recoveryLagMax = 10_000
@@ -40,13 +40,13 @@ export const recoveryLagMax = 10_000
 /** A streams group together with the records that the decision has produced so far. */
 export class StreamsDraft {
   readonly config: GroupConfig
-  readonly #view: GroupsView
+  readonly #view: StreamsView
   readonly #records: StreamsRecord[] = []
   #group: StreamsGroup
   #needsEpochBump = false
   #requestedStandbyCount: number
 
-  constructor(group: StreamsGroup, view: GroupsView) {
+  constructor(group: StreamsGroup, view: StreamsView) {
     this.#group = group
     this.#view = view
     this.config = view.configOf(group.id)
@@ -145,7 +145,7 @@ export class StreamsDraft {
   advance(memberId: string, owned: TopicPartitions | undefined, plan: TopologyPlan): void {
     this.maybeBumpEpoch(plan)
     const isPending = this.#group.assignmentEpoch < this.#group.epoch
-    const delayMs = assignmentDelayMs(this.#group, this.config, this.#view.timeMs)
+    const delayMs = streamsDelayMs(this.#group, this.config, this.#view.timeMs)
     if (isPending && delayMs === 0) this.#assign(plan)
     const member = this.#group.members.get(memberId)
     if (member === undefined) return

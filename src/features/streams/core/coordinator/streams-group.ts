@@ -22,6 +22,9 @@ import {
   type StreamsRecord,
 } from './records.ts'
 import { parseRoleKey, taskRoles, tasksIn, roleKey } from './tasks.ts'
+import { type Group } from '../../../../log/coordinators/core/group/group-state-machine.ts'
+import { assignmentDelayMs } from '../../../../log/coordinators/core/group/assignment-delay.ts'
+import { type GroupConfig } from '../../../../config/settings/group-settings.ts'
 
 /** A member's metadata and reconciliation state. */
 export interface StreamsMember extends StreamsMemberMetadata, MemberProgress {
@@ -40,6 +43,10 @@ export interface StreamsGroup extends StreamsGroupMetadata {
   readonly targets: PersistentMap<string, TopicPartitions>
   /** Member IDs under two kinds of key: by task for the active owner, and by process and task for every role. */
   readonly holders: PersistentMap<string, string>
+}
+
+export function isStreamsGroup(group: Group | undefined): group is StreamsGroup {
+  return group?.type === 'streams'
 }
 
 export function newStreamsGroup(id: string): StreamsGroup {
@@ -173,6 +180,15 @@ export function streamsTarget(
       return taskRoles.filter((one) => one !== role).map((one) => roleKey(one, subtopologyId))
     },
   }
+}
+
+/** Returns how long a pending assignment must still wait. The first one also waits for the initial rebalance delay. */
+export function streamsDelayMs(group: StreamsGroup, config: GroupConfig, timeMs: number): number {
+  const waitMs = Math.max(
+    config['streams.assignment.interval.ms'],
+    group.targets.size === 0 ? config['streams.initial.rebalance.delay.ms'] : 0,
+  )
+  return assignmentDelayMs(group, waitMs, timeMs)
 }
 
 /** Kafka's name for the group's state. */

@@ -22,7 +22,7 @@ export type OffsetsByShard = ReadonlyMap<
  * called before the state is read, so that a change in between is seen by the next run.
  */
 export type GroupRevisions = (
-  state: 'offsets' | 'shareGroups',
+  state: 'offsets' | 'share',
 ) => Promise<ReadonlyMap<PartitionIndex, string>>
 
 /** Unchanged offsets are rewritten after this many runs, in case a deposed coordinator's late write replaced them. */

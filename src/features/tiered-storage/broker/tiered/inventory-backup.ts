@@ -62,7 +62,7 @@ export class InventoryBackup {
   async #writeShareGroups(): Promise<void> {
     const { nodeConfig, clusterId } = this.#deps
     const key = `${shareGroupsPrefix(clusterId)}${nodeConfig.nodeId}.json`
-    const revision = JSON.stringify([...(await this.#readRevisions('shareGroups'))])
+    const revision = JSON.stringify([...(await this.#readRevisions('share'))])
     if (this.#fresh(key)?.source === revision) return
     const groups = await this.#shareGroups()
     if (groups !== undefined) await this.#write(key, revision, encodeShareGroups(groups.toSorted()))

@@ -1,4 +1,4 @@
-/** Handles the administrative requests ListGroups, DescribeGroups and DeleteGroups. */
+/** The decisions that apply to groups of every type: ListGroups, DescribeGroups, DeleteGroups and the removal of a member. */
 import { type ItemError } from '../../../../protocol/core/api/error-code.ts'
 import {
   type DeleteGroupsRequest,
@@ -13,22 +13,15 @@ import {
   type ListGroupsResponse,
 } from '../../../../protocol/core/api/consumer-groups.ts'
 import { decided } from '../../../state-machine/core/state-machine.ts'
-import { preferredAssignor } from './consumer/consumer-draft.ts'
-import { type ConsumerGroup, consumerGroupState } from './consumer/consumer-group.ts'
-import { describeStreams } from '../../../../features/streams/core/coordinator/describe.ts'
-import { streamsGroupState } from '../../../../features/streams/core/coordinator/streams-group.ts'
-import {
-  type PersistedClassicGroup,
-  type Group,
-  type PartitionOffset,
-} from './group-state-machine.ts'
+import { type PersistedClassicGroup, type PartitionOffset } from './group-state-machine.ts'
 import { type GroupRecord, type StoredClassicGroup } from './records.ts'
-import { noPartitions, toList, union } from './topic-partitions.ts'
-import { type GroupDecision, type GroupsView, hasGroup, hasMembers } from './view.ts'
 import {
-  describeShareGroup,
-  listedShareGroup,
-} from '../../../../features/queues/core/coordinator/share-decisions.ts'
+  type GroupDecision,
+  type GroupsView,
+  hasGroup,
+  hasMembers,
+  type GroupDetails,
+} from './view.ts'
 
 /** Lists the groups that match the filters, sorted by ID. */
 export function decideListGroups(
@@ -47,15 +40,12 @@ export function decideListGroups(
   return decided([], { groups })
 }
 
-function listedGroup({ groups, classic }: GroupsView, groupId: string): ListedGroup {
+function listedGroup({ groups, classic, rulesOf }: GroupsView, groupId: string): ListedGroup {
   const group = groups.group(groupId)
-  if (group?.type === 'consumer') {
-    return { groupId, type: 'consumer', state: consumerGroupState(group), protocolType: 'consumer' }
+  if (group !== undefined && group.type !== 'classic') {
+    const { type } = group
+    return { groupId, type, state: rulesOf(group).stateOf(group), protocolType: type }
   }
-  if (group?.type === 'streams') {
-    return { groupId, type: 'streams', state: streamsGroupState(group), protocolType: 'streams' }
-  }
-  if (group?.type === 'share') return listedShareGroup(group)
   const active = classic.get(groupId)
   const protocolType = active?.snapshot().protocolType ?? group?.protocolType ?? ''
   return { groupId, type: 'classic', state: active?.state() ?? persistedState(group), protocolType }
@@ -77,9 +67,8 @@ export function decideDescribeGroups(
 function describe(view: GroupsView, groupId: string): DescribedGroup {
   const listed = listedGroup(view, groupId)
   const group = view.groups.group(groupId)
-  if (group?.type === 'consumer') return { ...listed, ...describeConsumer(group) }
-  if (group?.type === 'streams') return { ...listed, ...describeStreams(view, group) }
-  if (group?.type === 'share') return describeShareGroup(view.topics, group)
+  if (group !== undefined && group.type !== 'classic')
+    return { ...listed, ...view.rulesOf(group).describe(view, group) }
   const emptyDetails = { epoch: 0, assignmentEpoch: 0, assignor: '', members: [] }
   if (!hasGroup(view, groupId)) {
     return { ...listed, state: 'Dead', ...emptyDetails, error: notFound(groupId) }
@@ -88,31 +77,7 @@ function describe(view: GroupsView, groupId: string): DescribedGroup {
   return { ...listed, ...(active === undefined ? emptyDetails : describeClassic(active)) }
 }
 
-type Details = Omit<DescribedGroup, keyof ListedGroup | 'error'>
-
-function describeConsumer(group: ConsumerGroup): Details {
-  const members = [...group.members.values()].map((member): DescribedMember => {
-    const { instanceId, rackId, topicPattern, classic } = member
-    return {
-      memberId: member.id,
-      ...(instanceId !== undefined && { instanceId }),
-      ...(rackId !== undefined && { rackId }),
-      ...(topicPattern !== undefined && { topicPattern }),
-      clientId: member.clientId,
-      host: member.host,
-      memberEpoch: member.epoch,
-      isClassic: classic !== undefined,
-      topicNames: member.topicNames,
-      assignment: toList(member.assigned),
-      ...(member.revoking.size > 0 && { owned: toList(union(member.assigned, member.revoking)) }),
-      target: toList(group.targets.get(member.id) ?? noPartitions),
-    }
-  })
-  const assignor = preferredAssignor(group.members.values())
-  return { epoch: group.epoch, assignmentEpoch: group.assignmentEpoch, assignor, members }
-}
-
-function describeClassic(group: Omit<StoredClassicGroup, 'changedAtMs'>): Details {
+function describeClassic(group: Omit<StoredClassicGroup, 'changedAtMs'>): GroupDetails {
   const { generation: epoch, protocol: assignor = '' } = group
   const members = group.members.map((member): DescribedMember => {
     const { memberId, instanceId, clientId, host, metadata, assignment } = member
@@ -148,7 +113,7 @@ export function decideDeleteGroups(
       records.push({ type, groupId, topic, partition })
     }
     const group = view.groups.group(groupId)
-    if (group !== undefined) records.push(...groupTombstones(group))
+    if (group !== undefined) records.push(...view.groups.tombstonesOf(group))
     else if (view.classic.has(groupId)) records.push({ type: 'classic-group', groupId })
     return { groupId }
   })
@@ -174,26 +139,14 @@ function notFound(groupId: string): ItemError {
   return { code: 'GROUP_ID_NOT_FOUND', message: `There is no group ${groupId}.` }
 }
 
-/** Returns the tombstones that delete a group but keep its offsets. */
-export function groupTombstones(group: Group): readonly GroupRecord[] {
-  const groupId = group.id
-  if (group.type === 'classic') return [{ type: 'classic-group', groupId }]
-  // A share group is never converted to another type, and it is deleted only when empty.
-  if (group.type === 'share') return [{ type: 'share-group', groupId }]
-  const memberIds = [...group.members.keys()]
-  if (group.type === 'streams') {
-    const members = memberIds.flatMap((memberId): readonly GroupRecord[] => [
-      { type: 'streams-member-progress', groupId, memberId },
-      { type: 'streams-member-target', groupId, memberId },
-      { type: 'streams-member', groupId, memberId },
-    ])
-    const groupTypes = ['streams-topology', 'streams-target', 'streams-group'] as const
-    return [...members, ...groupTypes.map((type) => ({ type, groupId }))]
-  }
-  const members = memberIds.flatMap((memberId): readonly GroupRecord[] => [
-    { type: 'member-progress', groupId, memberId },
-    { type: 'member-target', groupId, memberId },
-    { type: 'member', groupId, memberId },
-  ])
-  return [...members, { type: 'target', groupId }, { type: 'consumer-group', groupId }]
+/** Removes a member whose session or rebalance timeout has expired. */
+export function decideRemoveMember(
+  view: GroupsView,
+  groupId: string,
+  memberId: string,
+): GroupDecision<{ readonly isRemoved: boolean }> {
+  const group = view.groups.group(groupId)
+  if (group === undefined || group.type === 'classic' || !group.members.has(memberId))
+    return decided([], { isRemoved: false })
+  return decided(view.rulesOf(group).removeMember(view, group, memberId), { isRemoved: true })
 }

@@ -2,15 +2,15 @@
 import { type ApiName, type Apis } from '../../../../protocol/core/api/apis.ts'
 import { type CommitOffsetsRequest } from '../../../../protocol/core/api/group-offsets.ts'
 import { entryBytes, type StateGrowth } from '../state-budget.ts'
-import { heapBytes, memberExcessBytes, type MemberFields } from '../heap-bytes.ts'
-import { type StoreReports } from '../../../../features/streams/core/coordinator/store-reports.ts'
+import { memberExcessBytes, type MemberFields } from '../heap-bytes.ts'
 import { type GroupStateMachine } from './group-state-machine.ts'
 import { type TopicId } from '../../../../base/id.ts'
+import { type ShardKey } from './view.ts'
 
 export interface GrowthLookups {
   /** Returns undefined if this broker does not coordinate the group. */
   readonly stateOf: (groupId: string) => GroupStateMachine | undefined
-  readonly reportsOf: (groupId: string) => StoreReports | undefined
+  readonly shardOf: (groupId: string) => ShardKey | undefined
   /** `GroupStateMachine.familyBytes` of all shards. */
   readonly familyBytesOf: (groupId: string) => number
   readonly nameOf: (id: TopicId) => string | undefined
@@ -22,13 +22,16 @@ type AddedBytes<A extends ApiName> = (
   lookups: GrowthLookups,
 ) => number
 
+export type GrowthEstimates = { readonly [A in ApiName]?: AddedBytes<A> }
+
 interface Heartbeat extends MemberFields {
   readonly groupId: string
   readonly memberId: string
   readonly memberEpoch: number
 }
 
-function ofHeartbeat(request: Heartbeat, groups: GroupStateMachine): number {
+/** What a heartbeat adds to the state of its member. */
+export function heartbeatBytes(request: Heartbeat, groups: GroupStateMachine): number {
   const { groupId, memberId, memberEpoch } = request
   const group = groups.group(groupId)
   const before = group?.type === 'classic' ? undefined : group?.members.get(memberId)
@@ -50,31 +53,21 @@ function ofCommit(
   return bytes
 }
 
-/** Every API that can create a group. */
-const addedBytes: { readonly [A in ApiName]?: AddedBytes<A> } = {
+/** Every built-in API that can create a group. */
+export const addedBytes: GrowthEstimates = {
   'commit-offsets': ofCommit,
   'join-group': ({ memberId, groupId }, groups) =>
     memberId === '' || !groups.has(groupId) ? entryBytes.member : 0,
-  'consumer-group-heartbeat': ofHeartbeat,
-  'streams-group-heartbeat': (request, groups, { reportsOf }) => {
-    if (request.memberEpoch < 0) return 0
-    const group = groups.group(request.groupId)
-    const before = group?.type === 'streams' ? heapBytes(group.topology) : 0
-    const ofReport = reportsOf(request.groupId)?.growthOf(request) ?? 0
-    return (
-      ofHeartbeat(request, groups) + ofReport + Math.max(0, heapBytes(request.topology) - before)
-    )
-  },
-  'share-group-heartbeat': ofHeartbeat,
-  'alter-share-offsets': ({ groupId }, groups) => (groups.has(groupId) ? 0 : entryBytes.offset),
+  'consumer-group-heartbeat': heartbeatBytes,
 }
 
 export function groupGrowthOf<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
+  estimates: GrowthEstimates,
   lookups: GrowthLookups,
 ): StateGrowth | undefined {
-  const estimate: AddedBytes<A> | undefined = addedBytes[api]
+  const estimate: AddedBytes<A> | undefined = estimates[api]
   if (estimate === undefined) return undefined
   const { groupId } = request as { readonly groupId: string } // Each request in the table has one.
   const groups = lookups.stateOf(groupId)

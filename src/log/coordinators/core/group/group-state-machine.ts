@@ -6,13 +6,6 @@
 import { type PartitionIndex } from '../../../../base/id.ts'
 import { clientIdPattern } from '../../../../cluster/access/core/client-usage.ts'
 import { type StateMachine } from '../../../state-machine/core/state-machine.ts'
-import { type ConsumerGroup, newConsumerGroup, replayConsumer } from './consumer/consumer-group.ts'
-import { isStreamsRecord } from '../../../../features/streams/core/coordinator/records.ts'
-import {
-  newStreamsGroup,
-  replayStreams,
-  type StreamsGroup,
-} from '../../../../features/streams/core/coordinator/streams-group.ts'
 import {
   type GroupRecord,
   type NegativeOffsetRecord,
@@ -20,14 +13,16 @@ import {
   type StoredClassicGroup,
   type StoredOffset,
 } from './records.ts'
-import {
-  isShareRecord,
-  newShareGroup,
-  replayShare,
-  type ShareGroup,
-} from '../../../../features/queues/core/coordinator/share-group.ts'
 import { entryBytes } from '../state-budget.ts'
-import { heapBytes, memberExcessBytes } from '../heap-bytes.ts'
+import { memberExcessBytes } from '../heap-bytes.ts'
+import {
+  consumerFormat,
+  type FeatureFormat,
+  formatOfRecord,
+  type GroupFormat,
+  type ModernGroup,
+} from './group-format.ts'
+import { type GroupType } from '../../../../protocol/core/api/consumer-groups.ts'
 
 /** A classic group as of its latest record. */
 export interface PersistedClassicGroup extends StoredClassicGroup {
@@ -36,7 +31,7 @@ export interface PersistedClassicGroup extends StoredClassicGroup {
 }
 
 /** A group of any type. The type is the protocol that the group currently uses. */
-export type Group = ConsumerGroup | StreamsGroup | ShareGroup | PersistedClassicGroup
+export type Group = ModernGroup | PersistedClassicGroup
 
 /** A committed offset with its topic-partition. */
 export interface PartitionOffset extends StoredOffset {
@@ -44,22 +39,28 @@ export interface PartitionOffset extends StoredOffset {
   readonly partition: PartitionIndex
 }
 
-/** The parts of the state that have a revision: the committed offsets, and the set of share group IDs. */
-export type RevisedState = 'offsets' | 'shareGroups'
+/** The parts of the state that have a revision: the committed offsets, and the set of group IDs of each type. */
+export type RevisedState = 'offsets' | GroupType
 
 type GroupOffsets = Map<string, Map<PartitionIndex, StoredOffset>>
 
 export class GroupStateMachine implements StateMachine<GroupRecord> {
+  readonly #formats: readonly FeatureFormat[]
   readonly #groups = new Map<string, Group>()
   readonly #offsets = new Map<string, GroupOffsets>()
   /** Offsets that open transactions will commit, by producer ID. */
   readonly #pending = new Map<number, Map<string, PendingOffsetRecord>>()
   /** By group ID and `offsetKey`. */
   readonly #negative = new Map<string, Map<string, NegativeOffsetRecord>>()
-  readonly #revisions: Record<RevisedState, number> = { offsets: 0, shareGroups: 0 }
+  readonly #revisions: Partial<Record<RevisedState, number>> = {}
   #bytes = 0
   /** By the pattern of the group IDs. */
   readonly #familyBytes = new Map<string, number>()
+
+  /** `formats` are those of the group types that features bring. */
+  constructor(formats: readonly FeatureFormat[]) {
+    this.#formats = formats
+  }
 
   /** The estimated memory of the state. */
   bytes(): number {
@@ -101,9 +102,11 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
       return idBytes + (known === undefined ? 0 : 2 * (offsetBytes(known) + groupId.length))
     }
     const group = this.#groups.get(groupId)
-    if (group?.type === 'streams')
-      return idBytes + group.members.size * entryBytes.member + heapBytes(group.topology)
-    if (group?.type !== 'classic') return idBytes + (group?.members.size ?? 0) * entryBytes.member
+    if (group === undefined) return idBytes
+    if (group.type !== 'classic') {
+      const extraBytes = this.#formatOf(group).extraBytes?.(group) ?? 0
+      return idBytes + group.members.size * entryBytes.member + extraBytes
+    }
     return group.members.reduce(
       (sum, { metadata, assignment }) =>
         sum + entryBytes.member + metadata.length + assignment.length,
@@ -113,12 +116,18 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
 
   /** Returns a number that grows whenever this part of the state changes. */
   revisionOf(state: RevisedState): number {
-    return this.#revisions[state]
+    return this.#revisions[state] ?? 0
   }
 
   /** Returns undefined for a group ID that has only committed offsets. */
   group(groupId: string): Group | undefined {
     return this.#groups.get(groupId)
+  }
+
+  /** Returns the records that delete a group but keep its offsets. */
+  tombstonesOf(group: Group): readonly GroupRecord[] {
+    if (group.type === 'classic') return [{ type: 'classic-group', groupId: group.id }]
+    return this.#formatOf(group).tombstones(group)
   }
 
   /** Whether the ID has a group or committed offsets. */
@@ -173,21 +182,31 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
     return this.#pending.values().some((records) => records.has(key))
   }
 
+  #formatOf(group: ModernGroup): GroupFormat {
+    return this.#formats.find(({ type }) => type === group.type) ?? consumerFormat
+  }
+
+  #revise(state: RevisedState): void {
+    this.#revisions[state] = this.revisionOf(state) + 1
+  }
+
   #replayGroup(record: GroupMetadataRecord): void {
     const { groupId } = record
     const before = this.#groups.get(groupId)
-    const after = applyGroupRecord(before, record)
-    if (before?.type !== after?.type) this.#bytes += excessOf(after) - excessOf(before)
-    else if ('memberId' in record)
+    const after = applyGroupRecord(before, record, this.#formats)
+    if (before?.type !== after?.type) {
+      this.#bytes += excessOf(after) - excessOf(before)
+      if (before !== undefined) this.#revise(before.type)
+      if (after !== undefined) this.#revise(after.type)
+    } else if ('memberId' in record)
       this.#bytes += excessOf(after, record.memberId) - excessOf(before, record.memberId)
-    if ((before?.type === 'share') !== (after?.type === 'share')) this.#revisions.shareGroups += 1
     if (after === undefined) this.#groups.delete(groupId)
     else this.#groups.set(groupId, after)
   }
 
   #replayOffset(record: GroupRecord & { readonly type: 'offset' }): void {
     const { groupId, topic, partition, value } = record
-    this.#revisions.offsets += 1
+    this.#revise('offsets')
     const topics: GroupOffsets =
       this.#offsets.get(groupId) ?? new Map<string, Map<PartitionIndex, StoredOffset>>()
     const partitions = topics.get(topic) ?? new Map<PartitionIndex, StoredOffset>()
@@ -228,22 +247,16 @@ function replayInto<K, R extends PendingOffsetRecord | NegativeOffsetRecord>(
 function applyGroupRecord(
   before: Group | undefined,
   record: GroupMetadataRecord,
+  formats: readonly FeatureFormat[],
 ): Group | undefined {
   const { groupId, value } = record
   if (record.type === 'classic-group') {
     if (record.value !== undefined) return { type: 'classic', id: groupId, ...record.value }
     return before?.type === 'classic' ? undefined : before
   }
-  if (isStreamsRecord(record)) {
-    if (before?.type === 'streams') return replayStreams(before, record)
-    return value === undefined ? before : replayStreams(newStreamsGroup(groupId), record)
-  }
-  if (isShareRecord(record)) {
-    if (before?.type === 'share') return replayShare(before, record)
-    return value === undefined ? before : replayShare(newShareGroup(groupId), record)
-  }
-  if (before?.type === 'consumer') return replayConsumer(before, record)
-  return value === undefined ? before : replayConsumer(newConsumerGroup(groupId), record)
+  const format: GroupFormat = formatOfRecord(formats, record) ?? consumerFormat
+  if (before?.type === format.type) return format.replay(before, record)
+  return value === undefined ? before : format.replay(format.create(groupId), record)
 }
 
 /** What the large fields of one member take, or those of all members. */

@@ -6,13 +6,9 @@ import { MalformedBytesError } from '../../../../base/bytes.ts'
 import { counted } from '../../../../base/counted.ts'
 import { decodeVersioned } from '../../../../protocol/kafka/core/versioned.ts'
 import { consumerAssignment } from '../../../../protocol/kafka/core/schemas/consumer-protocol.ts'
-import { type ConsumerMember } from './consumer/consumer-group.ts'
 import { type Group } from './group-state-machine.ts'
 import { type StoredClassicMember } from './records.ts'
-import { type StreamsMember } from '../../../../features/streams/core/coordinator/streams-group.ts'
-import { taskName, tasksIn, roleKey } from '../../../../features/streams/core/coordinator/tasks.ts'
-import { noPartitions } from './topic-partitions.ts'
-import { type SubscriptionResolver } from './subscription-resolver.ts'
+import { type AssignmentLabels, type GroupsView } from './view.ts'
 
 /** One event in a group's history, without its timestamp. */
 export interface GroupChange {
@@ -32,8 +28,7 @@ export interface RedactedEvent {
 }
 
 /** What `changesBetween` needs besides the two states of the group. */
-export interface GroupChangeContext {
-  readonly topics: SubscriptionResolver
+export interface GroupChangeContext extends Pick<GroupsView, 'topics' | 'rulesOf'> {
   /** Returns the reason that a member was removed, if it is known. */
   readonly removalReason: (memberId: string) => string | undefined
 }
@@ -48,14 +43,8 @@ const classicTimeoutReason =
 interface MemberSummary {
   readonly name: string
   readonly host: string
-  readonly partitions: Assignment
+  readonly partitions: AssignmentLabels
 }
-
-/**
- * What a member consumes, with the topic that each label names. A label is a partition (`orders-0`), a task (`0_3` or
- * `a standby of 0_3`, without a topic), or a topic of a share group.
- */
-type Assignment = ReadonlyMap<string, string | undefined>
 
 type MemberSummaries = ReadonlyMap<string, MemberSummary>
 
@@ -63,11 +52,12 @@ type MemberSummaries = ReadonlyMap<string, MemberSummary>
 export function changesBetween(
   before: Group | undefined,
   after: Group | undefined,
-  { topics, removalReason }: GroupChangeContext,
+  context: GroupChangeContext,
 ): readonly GroupChange[] {
   if (before === after) return []
-  const previous = membersOf(before, topics)
-  const current = membersOf(after, topics)
+  const { removalReason, rulesOf } = context
+  const previous = membersOf(before, context)
+  const current = membersOf(after, context)
   const changes: GroupChange[] = []
   for (const [id, { name, partitions }] of previous) {
     if (current.has(id)) continue
@@ -86,35 +76,23 @@ export function changesBetween(
     if (!previous.has(id)) changes.push({ type: 'cause', what: `${name} joined from ${host}` })
   if (haveTopicsChanged(before, after))
     changes.push({ type: 'cause', what: 'the partitions of its subscribed topics changed' })
-  changes.push(...caughtUp(before, after))
-  return [...changes, ...moves(previous, current, after?.type === 'streams' ? 'has' : 'reads')]
-}
-
-/** Reports the members of a streams group whose warm-up tasks have become active in the target assignment. */
-function caughtUp(before: Group | undefined, after: Group | undefined): readonly GroupChange[] {
-  if (before?.type !== 'streams' || after?.type !== 'streams') return []
-  if (before.targets === after.targets) return []
-  return Array.from(after.members.values()).flatMap(({ id, clientId }) => {
-    const target = after.targets.get(id) ?? noPartitions
-    const tasks = [...tasksIn(before.targets.get(id) ?? noPartitions)].filter(
-      ({ role, subtopologyId, partition }) =>
-        role === 'warmup' &&
-        target.get(roleKey('active', subtopologyId))?.includes(partition) === true,
-    )
-    if (tasks.length === 0) return []
-    const what = `${nameOf(id, clientId)} has caught up with the state stores of ${listed(tasks.map(taskName))}`
-    return [{ type: 'cause', what }]
-  })
+  if (after === undefined || after.type === 'classic')
+    return [...changes, ...moves(previous, current, 'reads')]
+  const rules = rulesOf(after)
+  if (before?.type === after.type)
+    for (const what of rules.causesBetween?.(before, after) ?? [])
+      changes.push({ type: 'cause', what })
+  return [...changes, ...moves(previous, current, rules.labelVerb)]
 }
 
 function moves(
   previous: MemberSummaries,
   current: MemberSummaries,
-  verb: 'has' | 'reads',
+  verb: string,
 ): readonly GroupChange[] {
   const changes: GroupChange[] = []
   for (const [id, { name, partitions }] of current) {
-    const had: Assignment = previous.get(id)?.partitions ?? new Map()
+    const had: AssignmentLabels = previous.get(id)?.partitions ?? new Map()
     const gained = new Map([...partitions].filter(([label]) => !had.has(label)))
     const lost = new Map([...had].filter(([label]) => !partitions.has(label)))
     if (lost.size > 0) changes.push(move(`${name} released`, lost))
@@ -123,7 +101,7 @@ function moves(
   return changes
 }
 
-function move(prefix: string, moved: Assignment): GroupChange {
+function move(prefix: string, moved: AssignmentLabels): GroupChange {
   const isTopics = [...moved].every(([label, topic]) => label === topic)
   const count = counted(moved.size, isTopics ? 'topic' : 'partition')
   const redacted = { topics: listedTopics(moved), what: `${prefix} ${count}` }
@@ -136,50 +114,24 @@ function haveTopicsChanged(before: Group | undefined, after: Group | undefined):
   return before.topicsHash !== after.topicsHash && before.members.size === after.members.size
 }
 
-function membersOf(group: Group | undefined, topics: SubscriptionResolver): MemberSummaries {
+function membersOf(
+  group: Group | undefined,
+  { topics, rulesOf }: GroupChangeContext,
+): MemberSummaries {
   if (group === undefined) return new Map()
   if (group.type === 'classic')
     return new Map(group.members.map((member) => [member.memberId, summarizeClassicMember(member)]))
-  if (group.type === 'share') {
-    const summaries = Array.from(group.members.values(), ({ id, clientId, host, topicNames }) => {
-      const partitions = new Map(Array.from(topicNames, (topic) => [topic, topic]))
-      return [id, { name: nameOf(id, clientId), host, partitions }] as const
+  const rules = rulesOf(group)
+  const summaries = new Map<string, MemberSummary>()
+  for (const member of group.members.values()) {
+    const { id, clientId, host } = member
+    summaries.set(id, {
+      name: memberName(id, clientId),
+      host,
+      partitions: rules.labelsOf(member, topics),
     })
-    return new Map(summaries)
   }
-  if (group.type === 'streams')
-    return new Map(
-      Array.from(group.members.values(), (member) => [member.id, summarizeStreamsMember(member)]),
-    )
-  return new Map(
-    Array.from(group.members.values(), (member) => [
-      member.id,
-      summarizeConsumerMember(member, topics),
-    ]),
-  )
-}
-
-function summarizeStreamsMember({ id, clientId, host, assigned }: StreamsMember): MemberSummary {
-  const tasks = Array.from(tasksIn(assigned), (task) =>
-    task.role === 'active' ? taskName(task) : `a standby of ${taskName(task)}`,
-  )
-  return {
-    name: nameOf(id, clientId),
-    host,
-    partitions: new Map(tasks.sort().map((task) => [task, undefined])),
-  }
-}
-
-function summarizeConsumerMember(
-  { id, clientId, host, assigned }: ConsumerMember,
-  topics: SubscriptionResolver,
-): MemberSummary {
-  const partitions = new Map<string, string | undefined>()
-  for (const [topicId, indexes] of assigned) {
-    const topic = topics.byId(topicId)?.name
-    for (const index of indexes) partitions.set(`${topic ?? topicId}-${index}`, topic)
-  }
-  return { name: nameOf(id, clientId), host, partitions }
+  return summaries
 }
 
 /** Assignments in a classic group are opaque bytes. Only those in the consumer protocol can be decoded. */
@@ -189,7 +141,7 @@ function summarizeClassicMember({
   host,
   assignment,
 }: StoredClassicMember): MemberSummary {
-  const name = nameOf(memberId, clientId)
+  const name = memberName(memberId, clientId)
   try {
     const { assignedPartitions } = decodeVersioned(consumerAssignment, assignment)
     const partitions = assignedPartitions.flatMap(({ topic, partitions: indexes }) =>
@@ -203,7 +155,7 @@ function summarizeClassicMember({
 }
 
 /** The client ID and a prefix of the member ID, which distinguishes members with the same client ID. */
-function nameOf(memberId: string, clientId: string): string {
+export function memberName(memberId: string, clientId: string): string {
   const suffix = memberId.startsWith(`${clientId}-`)
     ? memberId.slice(clientId.length + 1)
     : memberId
@@ -212,14 +164,15 @@ function nameOf(memberId: string, clientId: string): string {
 
 const listedCountMax = 12
 
-function listed(partitions: Iterable<string>): string {
+/** Joins the first labels, and counts the rest. */
+export function listed(partitions: Iterable<string>): string {
   const all = [...partitions]
   if (all.length <= listedCountMax) return all.join(', ')
   return `${all.slice(0, listedCountMax).join(', ')} and ${all.length - listedCountMax} more`
 }
 
 /** The topics that `listed` names for an assignment. */
-function listedTopics(assignment: Assignment): readonly string[] {
+function listedTopics(assignment: AssignmentLabels): readonly string[] {
   const topics = [...assignment.values()].slice(0, listedCountMax)
   return [...new Set(topics.filter((topic) => topic !== undefined))]
 }

@@ -4,13 +4,10 @@ import {
   type CommitOffsetsRequest,
   type GroupMemberIdentity,
 } from '../../../../protocol/core/api/group-offsets.ts'
-import { sourceTopicsOf } from '../../../../features/streams/core/coordinator/plan-topology.ts'
-import { type StreamsGroup } from '../../../../features/streams/core/coordinator/streams-group.ts'
-import { roleKey } from '../../../../features/streams/core/coordinator/tasks.ts'
-import { type ConsumerGroup } from './consumer/consumer-group.ts'
 import { unknownMember, validateMember } from './consumer/consumer-heartbeat.ts'
 import { assignmentEpochOf } from './member-progress.ts'
 import { type GroupsView, hasGroup, hasMembers } from './view.ts'
+import { isReconciled, type ReconciledGroup } from './group-format.ts'
 
 /**
  * Rejects a caller that may not commit for the group. A transactional producer need not identify a member, because
@@ -30,8 +27,7 @@ export function validateCommitter(
   const active = view.classic.get(groupId)
   if (active !== undefined) return active.validateCommit(claim, isTransactional, view.nowMs)
   const group = view.groups.group(groupId)
-  if (group?.type !== 'consumer' && group?.type !== 'streams')
-    return claim && unknownMember(groupId, claim.memberId)
+  if (!isReconciled(group)) return claim && unknownMember(groupId, claim.memberId)
   if (claim === undefined) {
     if (group.members.size === 0) return undefined
     const message = `Group ${groupId} is active, so only its members can commit offsets. Stop them first.`
@@ -49,7 +45,7 @@ export function validateCommitter(
 
 /** Rejects a caller that is not a member, or that has another epoch than the member. */
 export function validateMemberClaim(
-  group: ConsumerGroup | StreamsGroup,
+  group: ReconciledGroup,
   claim: GroupMemberIdentity,
 ): Rejection | undefined {
   const { memberId, memberEpoch } = claim
@@ -65,7 +61,7 @@ export function validateMemberClaim(
   )
 }
 
-function usesMemberEpochs(group: ConsumerGroup | StreamsGroup, memberId: string): boolean {
+function usesMemberEpochs(group: ReconciledGroup, memberId: string): boolean {
   const member = group.members.get(memberId)
   return member !== undefined && !('classic' in member && member.classic !== undefined)
 }
@@ -75,22 +71,16 @@ function usesMemberEpochs(group: ConsumerGroup | StreamsGroup, memberId: string)
  * heartbeat response, and no other member can have consumed them meanwhile (KIP-1251).
  */
 function hasOwnedSince(
-  { topics }: GroupsView,
-  group: ConsumerGroup | StreamsGroup,
+  { topics, rulesOf }: GroupsView,
+  group: ReconciledGroup,
   { memberId, memberEpoch }: GroupMemberIdentity,
   partitions: CommitOffsetsRequest['partitions'],
 ): boolean {
   const member = group.members.get(memberId)
   if (member === undefined || memberEpoch > member.epoch || partitions.length === 0) return false
-  const taskKeys = new Map(
-    (group.type === 'streams' ? (group.topology?.subtopologies ?? []) : []).flatMap((part) =>
-      sourceTopicsOf(part, topics).map(
-        (name) => [topics.byName(name)?.id, roleKey('active', part.id)] as const,
-      ),
-    ),
-  )
+  const keys = rulesOf(group).inputsOf?.(group, topics)
   return partitions.every(({ topicId, partition }) => {
-    const since = assignmentEpochOf(member, taskKeys.get(topicId) ?? topicId, partition)
+    const since = assignmentEpochOf(member, keys?.get(topicId) ?? topicId, partition)
     return since !== undefined && since <= memberEpoch
   })
 }

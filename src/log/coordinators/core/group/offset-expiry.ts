@@ -5,10 +5,11 @@
  */
 import { type AgeOf } from '../../../../base/ages.ts'
 import { decided } from '../../../state-machine/core/state-machine.ts'
-import { commitsOf, groupTombstones } from './group-admin.ts'
+import { commitsOf } from './group-admin.ts'
 import { type GroupRecord } from './records.ts'
 import { type GroupSettings } from './settings.ts'
 import { type GroupDecision, type GroupsView, hasMembers, hasStoredMembers } from './view.ts'
+import { isReconciled } from './group-format.ts'
 
 /** How long offsets of an unknown topic are kept, in case this broker's metadata is stale. */
 const unknownTopicGraceMs = 600_000
@@ -39,8 +40,9 @@ export function decideExpireOffsets(
   // Until a classic group is persisted as empty, its timestamp is that of the last rebalance, which may be long ago.
   if (hasStoredMembers(groups, groupId)) return decided([], { expiredCount: 0 })
   const group = groups.group(groupId)
-  // Queued records must wait for workers indefinitely, so a share group is kept until it is deleted.
-  if (group?.type === 'share') return decided([], { expiredCount: 0, dueInMs: Infinity })
+  // The progress of such a group is stored elsewhere, and must wait for its members indefinitely.
+  if (group !== undefined && group.type !== 'classic' && !isReconciled(group))
+    return decided([], { expiredCount: 0, dueInMs: Infinity })
   const emptyMs = ageOf(JSON.stringify([groupId]), emptySinceMsOf(view, groupId))
   const records: GroupRecord[] = []
   let dueInMs = Infinity
@@ -65,7 +67,7 @@ export function decideExpireOffsets(
   if (group !== undefined && expiredCount === count) {
     const limitMs = isShortOfMemory ? unknownTopicGraceMs : Infinity
     const keptMs = Math.min(emptyGroupRetentionMs(settings), limitMs)
-    if (emptyMs >= keptMs) records.push(...groupTombstones(group))
+    if (emptyMs >= keptMs) records.push(...groups.tombstonesOf(group))
     else dueInMs = keptMs - emptyMs
   }
   return decided(records, { expiredCount, dueInMs })
@@ -81,6 +83,6 @@ export function isAbandoned(view: GroupsView, groupId: string): boolean {
 
 function emptySinceMsOf({ groups }: GroupsView, groupId: string): number {
   const group = groups.group(groupId)
-  if (group?.type === 'share') return 0
-  return (group?.type === 'classic' ? group.changedAtMs : group?.assignedAtMs) ?? 0
+  if (group?.type === 'classic') return group.changedAtMs
+  return isReconciled(group) ? group.assignedAtMs : 0
 }

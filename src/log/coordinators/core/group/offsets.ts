@@ -18,13 +18,19 @@ import {
 import { rejectStaleMarker } from '../../../../protocol/core/api/stale-marker.ts'
 import { decided } from '../../../state-machine/core/state-machine.ts'
 import { ownerOf } from './consumer/consumer-group.ts'
-import { sourceTopicsOf } from '../../../../features/streams/core/coordinator/plan-topology.ts'
 import { consumerProtocolType, readSubscribedTopics } from './classic/consumer-protocol.ts'
 import { validateCommitter, validateMemberClaim } from './member-claims.ts'
-import { acceptsMirroredOffset } from '../../../../features/mirrors/core/mirror-offsets.ts'
 import { type GroupRecord, type NegativeOffsetRecord, type StoredOffset } from './records.ts'
-import { type GroupDecision, type GroupsView, hasGroup, hasMembers } from './view.ts'
-import { rejectShareGroupId } from '../../../../features/queues/core/coordinator/share-decisions.ts'
+import {
+  type GroupDecision,
+  type GroupsView,
+  hasGroup,
+  hasMembers,
+  type CommitItem,
+  rejectReservedId,
+  type CommitRule,
+} from './view.ts'
+import { isReconciled } from './group-format.ts'
 
 /**
  * Handles an offset commit. If the caller may not commit for the group, no offset is stored. `coordinatorEpoch` is the
@@ -37,7 +43,7 @@ export function decideCommitOffsets(
 ): GroupDecision<CommitOffsetsResponse> {
   const { groupId, transaction, retentionMs, member, commitNumber } = request
   if (groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
-  const nameConflict = rejectShareGroupId(view, groupId)
+  const nameConflict = rejectReservedId(view, groupId)
   if (nameConflict !== undefined) return nameConflict
   const staleCommit = rejectOvertaken(view, request)
   if (staleCommit !== undefined) return staleCommit
@@ -52,8 +58,8 @@ export function decideCommitOffsets(
     if (topic === undefined || error !== undefined) {
       return { topicId, partition, error: error ?? unknownTopic(topicId) }
     }
-    const mirrored = applyMirrorRules(view, request, item)
-    if (mirrored === 'ignore') return { topicId, partition }
+    const added = applyRules(view, request, item)
+    if (added === 'ignore') return { topicId, partition }
     if (offset === undefined) {
       if (transaction !== undefined) {
         const message = 'Offsets cannot be deleted in a transaction.'
@@ -79,7 +85,7 @@ export function decideCommitOffsets(
       metadata,
       committedAtMs: view.timeMs,
       topicId,
-      ...mirrored,
+      ...added,
       ...(isFromStart && { isFromStart }),
       ...(retentionMs !== undefined && { expiresAtMs: view.timeMs + retentionMs }),
       ...(member &&
@@ -151,8 +157,6 @@ export function decideCompleteTransaction(
   return decided(records, { count: pending.length, hasNext: pending.length < all.length })
 }
 
-type CommitItem = CommitOffsetsRequest['partitions'][number]
-
 function validatePartition(
   { settings }: GroupsView,
   { topicId, partition, metadata }: CommitItem,
@@ -186,23 +190,17 @@ function validateOwner(
   return { code: 'STALE_MEMBER_EPOCH', message }
 }
 
-/**
- * Returns the `mirroredOffset` field to store for a mirror topic, or `ignore` for a mirror's commit that must not take
- * effect.
- */
-function applyMirrorRules(
-  { groups, topics }: GroupsView,
-  { groupId, mirror }: CommitOffsetsRequest,
-  { topicId, partition, offset }: CommitItem,
-): Pick<StoredOffset, 'mirroredOffset'> | 'ignore' | undefined {
-  const sourceId = topics.mirrorSourceOf(topicId)
-  if (mirror !== undefined && mirror.sourceId !== sourceId) return 'ignore'
-  if (sourceId === undefined) return undefined
-  const stored = groups.offset(groupId, topics.byId(topicId)?.name ?? '', partition)
-  const local = (stored?.topicId ?? topicId) === topicId ? stored : undefined
-  if (mirror !== undefined && !acceptsMirroredOffset(local, offset)) return 'ignore'
-  const mirroredOffset = mirror === undefined ? local?.mirroredOffset : offset
-  return mirroredOffset === undefined ? undefined : { mirroredOffset }
+/** Returns what the first rule that applies to an offset demands. */
+function applyRules(
+  view: GroupsView,
+  request: CommitOffsetsRequest,
+  item: CommitItem,
+): ReturnType<CommitRule['apply']> {
+  for (const rule of view.commitRules) {
+    const result = rule.apply(view, request, item)
+    if (result !== undefined) return result
+  }
+  return undefined
 }
 
 /**
@@ -248,9 +246,7 @@ export function decideFetchOffsets(
   const { groupId, member } = request
   const group = view.groups.group(groupId)
   const rejection =
-    member !== undefined && (group?.type === 'consumer' || group?.type === 'streams')
-      ? validateMemberClaim(group, member)
-      : undefined
+    member !== undefined && isReconciled(group) ? validateMemberClaim(group, member) : undefined
   if (rejection !== undefined) return rejection
   const partitions =
     request.partitions === 'all'
@@ -402,12 +398,9 @@ export function decideDeleteOffsets(
 /** Returns the IDs of the topics to which members subscribe, or undefined if the subscriptions cannot be decoded. */
 function subscribedTopicIds(view: GroupsView, groupId: string): ReadonlySet<string> | undefined {
   const group = view.groups.group(groupId)
-  if (group?.type === 'consumer') return new Set(view.topics.partitionCounts(group).keys())
+  if (isReconciled(group) && group.members.size > 0)
+    return new Set(view.rulesOf(group).inputsOf?.(group, view.topics).keys())
   if (!hasMembers(view, groupId)) return new Set()
-  if (group?.type === 'streams') {
-    const names = group.topology?.subtopologies.flatMap((part) => sourceTopicsOf(part, view.topics))
-    return new Set(names?.flatMap((name) => view.topics.byName(name)?.id ?? []))
-  }
   const stored = group?.type === 'classic' ? group : undefined
   const classic = view.classic.get(groupId)?.snapshot() ?? stored
   if (classic?.protocolType !== consumerProtocolType) return undefined

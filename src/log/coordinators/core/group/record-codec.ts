@@ -14,11 +14,6 @@ import { type RecordSchemas } from '../../../../protocol/kafka/core/schema.ts'
 import { groupRecords } from '../../../../protocol/kafka/core/schemas/group-records.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import {
-  isStreamsRecord,
-  type StreamsRecord,
-} from '../../../../features/streams/core/coordinator/records.ts'
-import { streamsRecordCodec } from '../../../../features/streams/core/coordinator/record-codec.ts'
-import {
   type MemberProgress,
   memberStateNumbers,
   memberStates,
@@ -26,11 +21,8 @@ import {
   storedEpochsOf,
 } from './member-progress.ts'
 import { type GroupRecord, type StoredClassicGroup, type StoredOffset } from './records.ts'
-import {
-  isShareRecord,
-  type ShareRecord,
-  shareRecordCodec,
-} from '../../../../features/queues/core/coordinator/share-group.ts'
+import { type FeatureFormat, formatOfRecord } from './group-format.ts'
+import { present } from '../../../../base/assert.ts'
 
 const offsetValue = groupRecords['offset-commit'].value
 
@@ -96,22 +88,30 @@ function expires(record: GroupRecord): boolean {
   return record.type === 'offset' && record.value?.expiresAtMs !== undefined
 }
 
-export const groupRecordCodec: RecordCodec<GroupRecord> = {
-  encode: (record) => {
-    if (isStreamsRecord(record)) return streamsRecordCodec.encode(record)
-    if (isShareRecord(record)) return shareRecordCodec.encode(record)
-    return encodeRecord(schemas, toKafka(record), expires(record) ? expiringVersion : undefined)
-  },
-  decode: ({ key, value }: KeyedRecord) => {
-    if (key === undefined) return undefined
-    const bytes = { key, ...(value !== undefined && { value }) }
-    const record = decodeRecord(schemas, bytes)
-    if (record !== undefined) return fromKafka(record)
-    return streamsRecordCodec.decode(bytes) ?? shareRecordCodec.decode(bytes)
-  },
+/** A record that no format decodes is skipped, and stays in the log. */
+export function groupRecordCodec(formats: readonly FeatureFormat[]): RecordCodec<GroupRecord> {
+  return {
+    encode: (record) => {
+      const builtIn = toKafka(record)
+      if (builtIn === undefined)
+        return present(formatOfRecord(formats, record), 'the format of a record').encode(record)
+      return encodeRecord(schemas, builtIn, expires(record) ? expiringVersion : undefined)
+    },
+    decode: ({ key, value }: KeyedRecord) => {
+      if (key === undefined) return undefined
+      const bytes = { key, ...(value !== undefined && { value }) }
+      const record = decodeRecord(schemas, bytes)
+      if (record !== undefined) return fromKafka(record)
+      return formats
+        .values()
+        .map((format) => format.decode(bytes))
+        .find((decoded) => decoded !== undefined)
+    },
+  }
 }
 
-function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): NewKafkaRecord {
+/** Returns undefined for a feature's record. */
+function toKafka(record: GroupRecord): NewKafkaRecord | undefined {
   const { groupId } = record
   switch (record.type) {
     case 'offset': {
@@ -163,8 +163,12 @@ function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): New
       const value = { assignmentEpoch, assignmentTimestamp: assignedAtMs }
       return { type, key: { groupId }, value }
     }
-    default:
+    case 'member':
+    case 'member-target':
+    case 'member-progress':
       return memberToKafka(record)
+    default:
+      return undefined
   }
 }
 

@@ -6,8 +6,7 @@ import { type Epoch, type Offset, type PartitionIndex, type TopicId } from '../.
 import { type ClassicProtocol } from '../../../../protocol/core/api/classic-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type MemberProgress } from './member-progress.ts'
-import { type StreamsRecord } from '../../../../features/streams/core/coordinator/records.ts'
-import { type ShareRecord } from '../../../../features/queues/core/coordinator/share-group.ts'
+import { type GroupType } from '../../../../protocol/core/api/consumer-groups.ts'
 
 /** A committed offset. */
 export interface StoredOffset {
@@ -106,11 +105,21 @@ export type ConsumerRecord =
       readonly value?: MemberProgress
     }
 
+export type FeatureGroupType = Exclude<GroupType, 'classic' | 'consumer'>
+
+/** A record of a feature's group. Its type begins with the type of the group. */
+export interface FeatureRecord {
+  readonly type: `${FeatureGroupType}-${string}`
+  readonly groupId: string
+  /** Present if the record is about one member. */
+  readonly memberId?: string
+  readonly value?: unknown
+}
+
 /** Every record of `__consumer_offsets`. */
 export type GroupRecord =
   | ConsumerRecord
-  | StreamsRecord
-  | ShareRecord
+  | FeatureRecord
   | {
       readonly type: 'classic-group'
       readonly groupId: string

@@ -11,14 +11,19 @@ import {
   type MemberAuthorizer,
   SubscriptionResolver,
 } from '../../../../../src/log/coordinators/core/group/subscription-resolver.ts'
+import { type GroupDecision } from '../../../../../src/log/coordinators/core/group/view.ts'
 import {
-  type GroupDecision,
-  type GroupsView,
-} from '../../../../../src/log/coordinators/core/group/view.ts'
-import { StoreReports } from '../../../../../src/features/streams/core/coordinator/store-reports.ts'
+  StoreReports,
+  type StreamsView,
+} from '../../../../../src/features/streams/core/coordinator/store-reports.ts'
 import { emptyImage } from '../../../../../src/cluster/metadata/core/image/empty.ts'
 import { type TopicImage } from '../../../../../src/cluster/metadata/core/image/image.ts'
 import { idOf } from '../../../../golden/controller/controller-harness.ts'
+import { streamsRules } from '../../../../../src/features/streams/core/coordinator/streams-rules.ts'
+import { shareRules } from '../../../../../src/features/queues/core/coordinator/share-decisions.ts'
+import { applyMirrorRules } from '../../../../../src/features/mirrors/core/mirror-offsets.ts'
+import { rulesLookup } from '../../../../../src/log/coordinators/core/group/consumer/consumer-rules.ts'
+import { groupRecordCodec } from '../../../../../src/log/coordinators/core/group/record-codec.ts'
 
 /** Kafka's defaults, except that there is no initial rebalance delay. */
 export const groupSettings: GroupSettings = {
@@ -40,8 +45,12 @@ export function topicIdOf(name: string, incarnation = 0): TopicId {
   return topicId(idOf(`${name}${incarnation === 0 ? '' : incarnation}`))
 }
 
+/** The formats of the features' group types. */
+export const formats = [shareRules, streamsRules(() => new StoreReports())]
+export const codec = groupRecordCodec(formats)
+
 export class CoordinatorFixture {
-  readonly groups = new GroupStateMachine()
+  readonly groups = new GroupStateMachine(formats)
   readonly classic = new Map<string, ClassicGroup>()
   readonly storeReports = new StoreReports()
   readonly records: GroupRecord[] = []
@@ -83,7 +92,7 @@ export class CoordinatorFixture {
   }
 
   /** Returns the current input for decisions. */
-  view(): GroupsView {
+  view(): StreamsView {
     const { groups, classic, storeReports, settings, nowMs, timeMs } = this
     const configOf = (): GroupConfig => ({ ...defaultConfig, ...this.config })
     return {
@@ -91,6 +100,9 @@ export class CoordinatorFixture {
       topics: this.#topics,
       classic,
       storeReports,
+      shard: this,
+      rulesOf: rulesLookup([shareRules, streamsRules(() => storeReports)]),
+      commitRules: [{ fence: () => undefined, apply: applyMirrorRules }],
       settings,
       configOf,
       nowMs,
@@ -99,7 +111,7 @@ export class CoordinatorFixture {
   }
 
   /** Runs a decision, replays its records and returns its response. */
-  execute<T>(decide: (view: GroupsView) => GroupDecision<T>): Outcome<T> {
+  execute<T>(decide: (view: StreamsView) => GroupDecision<T>): Outcome<T> {
     const decision = decide(this.view())
     if (!decision.ok) return decision
     for (const record of decision.records) this.groups.replay(record)
@@ -108,7 +120,7 @@ export class CoordinatorFixture {
   }
 
   /** Runs a decision and returns its error code, or undefined if it succeeded. */
-  errorOf(decide: (view: GroupsView) => GroupDecision<unknown>): string | undefined {
+  errorOf(decide: (view: StreamsView) => GroupDecision<unknown>): string | undefined {
     const outcome = this.execute(decide)
     return outcome.ok ? undefined : outcome.code
   }

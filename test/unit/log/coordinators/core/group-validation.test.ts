@@ -14,10 +14,9 @@ import {
   decideCommitOffsets,
   decideDeleteOffsets,
 } from '../../../../../src/log/coordinators/core/group/offsets.ts'
-import { groupRecordCodec } from '../../../../../src/log/coordinators/core/group/record-codec.ts'
 import { consumerSubscription } from '../../../../../src/protocol/kafka/core/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../../../../src/protocol/kafka/core/versioned.ts'
-import { CoordinatorFixture, topicIdOf } from './coordinator-fixture.ts'
+import { CoordinatorFixture, topicIdOf, codec } from './coordinator-fixture.ts'
 
 const joining = { groupId: 'g', memberEpoch: 0, rebalanceTimeoutMs: 1000, topicNames: ['a'] }
 
@@ -80,9 +79,7 @@ test('a commit at an earlier epoch is accepted only for partitions that the memb
   const successor = new CoordinatorFixture()
   successor.setTopic('a', 2)
   for (const record of fixture.records)
-    successor.groups.replay(
-      present(groupRecordCodec.decode(groupRecordCodec.encode(record)), 'a record'),
-    )
+    successor.groups.replay(present(codec.decode(codec.encode(record)), 'a record'))
   for (const coordinator of [fixture, successor]) {
     const at = (memberEpoch: number, partition: number): string | undefined =>
       commit(coordinator, partition, { memberId: 'first', memberEpoch })

@@ -6,7 +6,7 @@ import { consumerAssignment } from '../../../../../src/protocol/kafka/core/schem
 import { encodeVersioned } from '../../../../../src/protocol/kafka/core/versioned.ts'
 import { CoordinatorFixture } from './coordinator-fixture.ts'
 
-const { topics } = new CoordinatorFixture().view()
+const { topics, rulesOf } = new CoordinatorFixture().view()
 
 /** A classic group after a rebalance, with each member's partitions of `orders`. */
 function classic(members: Readonly<Record<string, readonly number[]>>): Group {
@@ -33,6 +33,7 @@ function classic(members: Readonly<Record<string, readonly number[]>>): Group {
 test('a join is reported with the partitions that moved', () => {
   const changes = changesBetween(classic({ a: [0, 1] }), classic({ a: [0], b: [1] }), {
     topics,
+    rulesOf,
     removalReason: () => undefined,
   })
   expect(changes.map(({ what }) => what)).toEqual([
@@ -46,7 +47,7 @@ test('a voluntary leave is distinguished from a session timeout', () => {
   const [before, after] = [classic({ a: [0], b: [1], c: [] }), classic({ c: [0, 1] })]
   const removalReason = (id: string): string | undefined =>
     id.startsWith('a-') ? 'it left' : undefined
-  const [a, b] = changesBetween(before, after, { topics, removalReason })
+  const [a, b] = changesBetween(before, after, { topics, rulesOf, removalReason })
   expect(a).toEqual({
     type: 'cause',
     what: 'a 01234567 (orders-0) is no longer a member',

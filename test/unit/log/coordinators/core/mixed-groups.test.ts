@@ -9,7 +9,6 @@ import {
 import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
 import { type ConsumerGroup } from '../../../../../src/log/coordinators/core/group/consumer/consumer-group.ts'
 import { GroupStateMachine } from '../../../../../src/log/coordinators/core/group/group-state-machine.ts'
-import { groupRecordCodec } from '../../../../../src/log/coordinators/core/group/record-codec.ts'
 import {
   consumerAssignment,
   consumerSubscription,
@@ -18,7 +17,7 @@ import {
   decodeVersioned,
   encodeVersioned,
 } from '../../../../../src/protocol/kafka/core/versioned.ts'
-import { CoordinatorFixture, topicIdOf } from './coordinator-fixture.ts'
+import { CoordinatorFixture, topicIdOf, codec, formats } from './coordinator-fixture.ts'
 
 const caller = { clientId: 'c', host: 'h', newMemberId: 'made' }
 
@@ -137,9 +136,9 @@ test('a mixed group is unchanged after its records are encoded, decoded and repl
   const fixture = classicGroup()
   heartbeat(fixture, 0)
   rejoin(fixture, [0, 1, 2, 3])
-  const copy = new GroupStateMachine()
+  const copy = new GroupStateMachine(formats)
   for (const record of fixture.records) {
-    const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
+    const read = codec.decode(codec.encode(record))
     if (read === undefined) expect.fail(`${record.type} cannot be read back`)
     copy.replay(read)
   }

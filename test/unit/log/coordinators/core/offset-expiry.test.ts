@@ -3,10 +3,8 @@ import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { utf8 } from '../../../../../src/base/bytes.ts'
 import { ClassicGroup } from '../../../../../src/log/coordinators/core/group/classic/classic-group.ts'
-import {
-  decideConsumerGroupHeartbeat,
-  decideRemoveMember,
-} from '../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideRemoveMember } from '../../../../../src/log/coordinators/core/group/group-admin.ts'
 import { decideCommitOffsets } from '../../../../../src/log/coordinators/core/group/offsets.ts'
 import { decideExpireOffsets } from '../../../../../src/log/coordinators/core/group/offset-expiry.ts'
 import { CoordinatorFixture, groupSettings, topicIdOf } from './coordinator-fixture.ts'

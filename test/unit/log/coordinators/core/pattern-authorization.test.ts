@@ -2,8 +2,7 @@
 import { expect, test } from 'vitest'
 import { type TopicId } from '../../../../../src/base/id.ts'
 import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
-import { groupRecordCodec } from '../../../../../src/log/coordinators/core/group/record-codec.ts'
-import { CoordinatorFixture, topicIdOf } from './coordinator-fixture.ts'
+import { CoordinatorFixture, topicIdOf, codec } from './coordinator-fixture.ts'
 
 const names = ['a', 'b', 'c']
 
@@ -68,7 +67,7 @@ test('an ACL change triggers a rebalance even if the group as a whole reads the 
 test('a new coordinator applies a member’s ACLs before its first heartbeat', () => {
   const next = new CoordinatorFixture()
   for (const record of annAndBob().records)
-    next.groups.replay(groupRecordCodec.decode(groupRecordCodec.encode(record)) ?? record)
+    next.groups.replay(codec.decode(codec.encode(record)) ?? record)
   for (const name of names) next.setTopic(name, 4)
   allow(next, { ann: ['a'], bob: ['b'] })
   heartbeat(next, 'ann')

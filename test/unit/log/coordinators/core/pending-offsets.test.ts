@@ -6,17 +6,16 @@ import {
   decideCommitOffsets,
   decideCompleteTransaction,
 } from '../../../../../src/log/coordinators/core/group/offsets.ts'
-import { groupRecordCodec } from '../../../../../src/log/coordinators/core/group/record-codec.ts'
 import { type GroupRecord } from '../../../../../src/log/coordinators/core/group/records.ts'
-import { CoordinatorFixture, topicIdOf } from './coordinator-fixture.ts'
+import { CoordinatorFixture, topicIdOf, codec, formats } from './coordinator-fixture.ts'
 
 const topicPartition = { groupId: 'billing', topic: 'orders', partition: partitionIndex(0) }
 
 /** The state of a coordinator that has just loaded these records and has no other memory. */
 function groupsAfter(records: readonly GroupRecord[]): GroupStateMachine {
-  const groups = new GroupStateMachine()
+  const groups = new GroupStateMachine(formats)
   for (const record of records) {
-    const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
+    const read = codec.decode(codec.encode(record))
     if (read !== undefined) groups.replay(read)
   }
   return groups

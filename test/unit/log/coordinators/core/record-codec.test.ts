@@ -1,10 +1,10 @@
 /** Tests that the encoding of member metadata distinguishes classic-protocol from consumer-protocol members. */
 import { expect, test } from 'vitest'
-import { groupRecordCodec } from '../../../../../src/log/coordinators/core/group/record-codec.ts'
 import {
   type GroupRecord,
   type MemberMetadata,
 } from '../../../../../src/log/coordinators/core/group/records.ts'
+import { codec } from './coordinator-fixture.ts'
 
 const metadata: MemberMetadata = {
   clientId: 'app',
@@ -15,7 +15,7 @@ const metadata: MemberMetadata = {
 
 function roundTrip(value: MemberMetadata): GroupRecord | undefined {
   const record: GroupRecord = { type: 'member', groupId: 'billing', memberId: 'm1', value }
-  return groupRecordCodec.decode(groupRecordCodec.encode(record))
+  return codec.decode(codec.encode(record))
 }
 
 test('a consumer-protocol member is not decoded as a classic member', () => {
@@ -33,7 +33,7 @@ test.each([metadata, { ...metadata, topicPattern: 'o.*', principal: 'User:ann' }
   'a consumer-protocol member’s record ends with a null that both Kafka and older nodes can read',
   (value) => {
     const record = { type: 'member', groupId: 'billing', memberId: 'm1', value } as const
-    const [tag, length, ...varint] = groupRecordCodec.encode(record).value?.slice(-4) ?? []
+    const [tag, length, ...varint] = codec.encode(record).value?.slice(-4) ?? []
     expect({ tag, length, varint }).toEqual({ tag: 0, length: 1, varint: [0x80, 0x00] })
     expect(roundTrip(value)).toMatchObject({ value })
   },

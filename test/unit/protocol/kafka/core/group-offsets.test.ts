@@ -11,7 +11,6 @@ import {
   decideFetchOffsets,
 } from '../../../../../src/log/coordinators/core/group/offsets.ts'
 import { decideExpireOffsets } from '../../../../../src/log/coordinators/core/group/offset-expiry.ts'
-import { groupRecordCodec } from '../../../../../src/log/coordinators/core/group/record-codec.ts'
 import {
   offsetCommit,
   offsetFetch,
@@ -19,6 +18,7 @@ import {
 import {
   CoordinatorFixture,
   topicIdOf,
+  codec,
 } from '../../../log/coordinators/core/coordinator-fixture.ts'
 import { completeAll, runPlan } from './run-plan.ts'
 
@@ -47,7 +47,7 @@ function committed(committedOffset: number, retentionTimeMs: number): Coordinato
   fixture.setTopic('a', 1)
   const decision = decideCommitOffsets(fixture.view(), operation as CommitOffsetsRequest)
   for (const record of decision.ok ? decision.records : []) {
-    const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
+    const read = codec.decode(codec.encode(record))
     if (read !== undefined) fixture.groups.replay(read)
   }
   return fixture

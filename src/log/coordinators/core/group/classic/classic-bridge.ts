@@ -25,6 +25,7 @@ import {
   type ConsumerMember,
   newConsumerGroup,
   staticMember,
+  consumerTombstones,
 } from '../consumer/consumer-group.ts'
 import {
   type Caller,
@@ -38,7 +39,6 @@ import {
   readSubscription,
   writeAssignment,
 } from './consumer-protocol.ts'
-import { groupTombstones } from '../group-admin.ts'
 import { waitsForOthers } from '../reconcile.ts'
 import { type ClassicMetadata, type GroupRecord, type StoredClassicGroup } from '../records.ts'
 import { type GroupDecision, type GroupsView } from '../view.ts'
@@ -249,5 +249,5 @@ export function downgradeRecords(group: ConsumerGroup, timeMs: number): readonly
       assignment: new Uint8Array(),
     })),
   }
-  return [...groupTombstones(group), { type: 'classic-group', groupId: group.id, value }]
+  return [...consumerTombstones(group), { type: 'classic-group', groupId: group.id, value }]
 }

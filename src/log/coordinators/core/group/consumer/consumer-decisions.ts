@@ -1,7 +1,4 @@
-/**
- * The entry points for consumer group decisions: handling a ConsumerGroupHeartbeat request, and removing a member that
- * has timed out.
- */
+/** Handles ConsumerGroupHeartbeat, including the conversion of a group of another type. */
 import {
   type ConsumerGroupHeartbeatRequest,
   type ConsumerGroupHeartbeatResponse,
@@ -11,16 +8,10 @@ import {
 import { reject } from '../../../../../protocol/core/api/error-code.ts'
 import { decided } from '../../../../state-machine/core/state-machine.ts'
 import { downgradeRecords, upgradeToConsumerGroup } from '../classic/classic-bridge.ts'
-import { streamsMemberRemovalRecords } from '../../../../../features/streams/core/coordinator/streams-decisions.ts'
 import { ConsumerDraft } from './consumer-draft.ts'
 import { newConsumerGroup } from './consumer-group.ts'
 import { type Caller, applyHeartbeat, unknownMember } from './consumer-heartbeat.ts'
-import { groupTombstones } from '../group-admin.ts'
-import { type GroupDecision, type GroupsView, hasMembers } from '../view.ts'
-import {
-  shareMemberRemovalRecords,
-  rejectShareGroupId,
-} from '../../../../../features/queues/core/coordinator/share-decisions.ts'
+import { type GroupDecision, type GroupsView, hasMembers, rejectReservedId } from '../view.ts'
 
 /** Handles ConsumerGroupHeartbeat. The first heartbeat creates the group, or upgrades a classic group. */
 export function decideConsumerGroupHeartbeat(
@@ -29,7 +20,7 @@ export function decideConsumerGroupHeartbeat(
   caller: Caller,
 ): GroupDecision<ConsumerGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
-  const nameConflict = rejectShareGroupId(view, groupId)
+  const nameConflict = rejectReservedId(view, groupId)
   if (nameConflict !== undefined) return nameConflict
   const group = view.groups.group(groupId)
   if (group?.type !== 'consumer' && memberEpoch !== joiningEpoch) {
@@ -46,7 +37,8 @@ export function decideConsumerGroupHeartbeat(
   }
   const response = applyHeartbeat(draft, request, caller)
   if ('code' in response) return response
-  const tombstones = group === undefined || group.type === 'consumer' ? [] : groupTombstones(group)
+  const tombstones =
+    group === undefined || group.type === 'consumer' ? [] : view.groups.tombstonesOf(group)
   const downgrade = memberEpoch === leavingEpoch ? downgradeRecords(draft.group, view.timeMs) : []
   return decided([...tombstones, ...draft.records, ...downgrade], response)
 }
@@ -74,28 +66,5 @@ function draftOf(view: GroupsView, groupId: string): ConsumerDraft | undefined {
   if (classic === undefined || !hasMembers(view, groupId)) {
     return new ConsumerDraft(newConsumerGroup(groupId), view)
   }
-  return 'epoch' in classic ? undefined : upgradeToConsumerGroup(view, groupId, classic)
-}
-
-/** Removes a member whose session or rebalance timeout has expired. */
-export function decideRemoveMember(
-  view: GroupsView,
-  groupId: string,
-  memberId: string,
-): GroupDecision<{ readonly isRemoved: boolean }> {
-  const group = view.groups.group(groupId)
-  if (group === undefined || group.type === 'classic' || !group.members.has(memberId)) {
-    return decided([], { isRemoved: false })
-  }
-  if (group.type === 'streams') {
-    return decided(streamsMemberRemovalRecords(view, group, memberId), { isRemoved: true })
-  }
-  if (group.type === 'share') {
-    return decided(shareMemberRemovalRecords(view, group, memberId), { isRemoved: true })
-  }
-  const draft = new ConsumerDraft(group, view)
-  draft.removeMember(memberId)
-  draft.maybeBumpEpoch()
-  const downgrade = downgradeRecords(draft.group, view.timeMs)
-  return decided([...draft.records, ...downgrade], { isRemoved: true })
+  return 'topicsHash' in classic ? undefined : upgradeToConsumerGroup(view, groupId, classic)
 }

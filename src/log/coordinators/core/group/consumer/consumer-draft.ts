@@ -22,7 +22,7 @@ import { type MemberProgress, nextGroupEpoch, withAssignmentEpochs } from '../me
 import { type ConsumerRecord, type MemberMetadata } from '../records.ts'
 import { areSamePartitions, noPartitions } from '../topic-partitions.ts'
 import { type GroupConfig } from '../../../../../config/settings/group-settings.ts'
-import { assignmentDelayMs } from '../assignment-delay.ts'
+import { consumerDelayMs } from '../assignment-delay.ts'
 import { type GroupSettings } from '../settings.ts'
 import { type SubscriptionResolver } from '../subscription-resolver.ts'
 import { type GroupsView } from '../view.ts'
@@ -135,7 +135,7 @@ export class ConsumerDraft {
     if (this.#group.epoch === 0 && !this.#needsEpochBump) this.setEpoch(1)
     this.maybeBumpEpoch()
     const isPending = this.#group.assignmentEpoch < this.#group.epoch
-    if (isPending && assignmentDelayMs(this.#group, this.config, this.#timeMs) === 0) this.#assign()
+    if (isPending && consumerDelayMs(this.#group, this.config, this.#timeMs) === 0) this.#assign()
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
     const goal = consumerTarget(this.#group, member)

@@ -171,3 +171,16 @@ export function consumerGroupState(group: ConsumerGroup): GroupState {
   }
   return 'Stable'
 }
+
+/** The records that delete the group but keep its offsets. */
+export function consumerTombstones({
+  id: groupId,
+  members,
+}: ConsumerGroup): readonly ConsumerRecord[] {
+  const ofMembers = members.keys().flatMap((memberId): readonly ConsumerRecord[] => [
+    { type: 'member-progress', groupId, memberId },
+    { type: 'member-target', groupId, memberId },
+    { type: 'member', groupId, memberId },
+  ])
+  return [...ofMembers, { type: 'target', groupId }, { type: 'consumer-group', groupId }]
+}
