@@ -1,5 +1,4 @@
 /** An awaited SDK or Streams call keeps the process alive until the call completes, even if nothing else does. */
-// @module-tag release
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,6 +10,7 @@ import { Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/testkit/index.ts'
 import { openKafkaSource } from '../processes/kafka-source.ts'
 import { fastResolveFlag } from '../tuning/node-flags.ts'
+import { sample } from '../sample.ts'
 
 const entry = (name: string): string =>
   new URL(`../../src/app/${name}/index.ts`, import.meta.url).href
@@ -158,7 +158,7 @@ const programs: Readonly<Record<string, string>> = {
 const slowResponseWarning =
   /^\(node:\d+\) SluiceWarning: .*(did not respond in time|is not responding).*\n(\(Use `node --trace-warnings .*\n)?/gm
 
-test.concurrent.each(Object.entries(programs))('%s', async (call, lines) => {
+test.concurrent.each(sample(Object.entries(programs), 2))('%s', async (call, lines) => {
   const name = call.replaceAll(/\W+/g, '-')
   const file = join(tempDir, `${name}.mts`)
   writeFileSync(

@@ -2,6 +2,7 @@
  * What an operator can learn before a restore: `sluice backup describe`, `--at` and `restore --dry-run`. Clusters in
  * this process write the store and receive the restores.
  */
+// @module-tag release
 import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

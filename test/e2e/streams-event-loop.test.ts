@@ -2,6 +2,7 @@
  * A Streams application yields to the event loop while it computes, so timers, signals and heartbeats are delayed by
  * only one record.
  */
+// @module-tag release
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'

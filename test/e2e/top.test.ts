@@ -1,4 +1,5 @@
 /** `sluice top` and `sluice doctor` name real clients of both protocols, also at the connection limit. */
+// @module-tag release
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'

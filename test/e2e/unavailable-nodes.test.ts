@@ -254,10 +254,14 @@ async function throttleBroker3(): Promise<void> {
   await cluster.start(3)
 }
 
-test('with broker 3 out of sync, every operation that depends on it names it', async () => {
-  await reach('broker 3 out of sync')
-  await expectSteps(1)
-})
+test(
+  'with broker 3 out of sync, every operation that depends on it names it',
+  { tags: 'release' },
+  async () => {
+    await reach('broker 3 out of sync')
+    await expectSteps(1)
+  },
+)
 
 async function stopBroker3WithCoordinators(): Promise<void> {
   await expectOutput('reassign throttle none', /^status 0/)

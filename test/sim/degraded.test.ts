@@ -52,6 +52,14 @@ test('demotions during other faults lose no record', async () => {
   await expectSeeds(runDemotionsSeed, { firstSeed: 1, seedCount: 2 }, { demotions: 1 })
 })
 
-test('the degraded broker has replicas to serve, although another registered after the topics were created', async () => {
-  await expectSeeds(runDegradedSeed, { firstSeed: 179912121942702, seedCount: 1 }, { demotions: 0 })
-})
+test(
+  'the degraded broker has replicas to serve, although another registered after the topics were created',
+  { tags: 'release' },
+  async () => {
+    await expectSeeds(
+      runDegradedSeed,
+      { firstSeed: 179912121942702, seedCount: 1 },
+      { demotions: 0 },
+    )
+  },
+)

@@ -10,10 +10,14 @@ test('a second fault costs only the writes and records that the two faults make 
   await expectSeeds(runPairsSeed, { firstSeed: 1, seedCount: 8 }, floors)
 })
 
-test('replicas that are corrupt in different records repair each other', async () => {
-  const scenario = pairsScenario({ first: 'corruption', second: 'rolling-restart' })
-  await expectSeeds(scenario, { firstSeed: 51, seedCount: 3 }, { 'flipped bits': 8 })
-})
+test(
+  'replicas that are corrupt in different records repair each other',
+  { tags: 'release' },
+  async () => {
+    const scenario = pairsScenario({ first: 'corruption', second: 'rolling-restart' })
+    await expectSeeds(scenario, { firstSeed: 51, seedCount: 3 }, { 'flipped bits': 8 })
+  },
+)
 
 test.each(['demotion', 'demoted-and-off'] as const)(
   'a hung disk fails over after the fault %s',
@@ -23,10 +27,14 @@ test.each(['demotion', 'demoted-and-off'] as const)(
   },
 )
 
-test('a partition fails over if its leader is cut off from its followers, also as the active controller', async () => {
-  const scenario = pairsScenario({ first: 'low-directory', second: 'cut-off-leader' })
-  await expectSeeds(scenario, { firstSeed: 7017, seedCount: 2 }, { 'cut-off controllers': 1 })
-})
+test(
+  'a partition fails over if its leader is cut off from its followers, also as the active controller',
+  { tags: 'release' },
+  async () => {
+    const scenario = pairsScenario({ first: 'low-directory', second: 'cut-off-leader' })
+    await expectSeeds(scenario, { firstSeed: 7017, seedCount: 2 }, { 'cut-off controllers': 1 })
+  },
+)
 
 test('offset commits resume in time, although the lookup of their coordinator picks a dead host', async () => {
   const scenario = pairsScenario({ first: 'corruption', second: 'dead-host' })

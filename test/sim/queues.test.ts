@@ -15,10 +15,14 @@ test('a share group loses no record and redelivers no finished one, despite work
   expect(verdict.counts['dead letters']).toBeGreaterThan(5)
 })
 
-test('a fencing write that completes after its partition was reassigned leaves the share state unchanged', async () => {
-  const { violations } = await runQueuesSeed({ seed: 179823146026302, host: openSimHost() })
-  expect(violations).toEqual([])
-})
+test(
+  'a fencing write that completes after its partition was reassigned leaves the share state unchanged',
+  { tags: 'release' },
+  async () => {
+    const { violations } = await runQueuesSeed({ seed: 179823146026302, host: openSimHost() })
+    expect(violations).toEqual([])
+  },
+)
 
 test('order per key and the limits of a group hold despite worker churn and faults', async () => {
   const verdict = await runSeeds(runLimitsSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
@@ -34,10 +38,14 @@ test('jobs in a long backoff follow their queue through purges, resets and recre
   expect(inBackoff).not.toEqual([])
 })
 
-test('a round whose jobs all fail during an outage sends new ones', async () => {
-  const { violations } = await runRetriesSeed({ seed: 179894500525102, host: openSimHost() })
-  expect(violations).toEqual([])
-})
+test(
+  'a round whose jobs all fail during an outage sends new ones',
+  { tags: 'release' },
+  async () => {
+    const { violations } = await runRetriesSeed({ seed: 179894500525102, host: openSimHost() })
+    expect(violations).toEqual([])
+  },
+)
 
 test('a cancelled job gets no further attempt, and every job reports what happened to it', async () => {
   const verdict = await runSeeds(runJobsSeed, { firstSeed: 1, seedCount: 2 }, openSimHost())
