@@ -2,14 +2,14 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorCodes, isRetriable, outcomeOf } from '../../src/protocol/core/api/error-code.ts'
-import { schemaErrorNumbers } from '../../src/features/schemas/core/api/schema-errors.ts'
+import { schemaErrorNumbers } from '../../src/protocol/core/api/schema-errors.ts'
 import { errorNumbers } from '../../src/protocol/kafka/core/error-numbers.ts'
 import { clientCodes } from '../../src/client/errors.ts'
 import { code, type Page, referencePage, root, table, undescribed } from './page.ts'
 
 const sources = [
   'protocol/core/api/error-code.ts',
-  'features/schemas/core/api/schema-errors.ts',
+  'protocol/core/api/schema-errors.ts',
   'client/errors.ts',
 ]
 

@@ -5,6 +5,7 @@ import { isBuiltin } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
+import { parseAst } from 'rolldown/parseAst'
 import { forCommonJs } from './library.js'
 
 const source = fileURLToPath(new URL('../../src/', import.meta.url))
@@ -32,6 +33,37 @@ const lazyTransport = `export function GrpcTransport(options) {
   return new (require('./transport.js').GrpcTransport)(options)
 }`
 
+/** The members of an operation that only nodes run (`Policy` in `protocol/core/api/operation.ts`). */
+const policyMembers = new Set([
+  'permission',
+  'limit',
+  'addresses',
+  'audit',
+  'writtenBytes',
+  'readBytes',
+  'withinQuota',
+])
+
+/** These functions only build guards, so a call whose result is unused can be dropped. */
+const guardBuilders = ['needsCluster', 'needsGroup', 'needsTopics', 'needsSubject']
+
+/** Removes `policyMembers` from each `defineOperation` call. Tree shaking then drops the code that they use. */
+function withoutPolicies(code) {
+  if (!code.includes('defineOperation({')) return code
+  const removed = []
+  const visit = (node) => {
+    if (node === null || typeof node !== 'object') return
+    if (node.callee?.name !== 'defineOperation') Object.values(node).forEach(visit)
+    else
+      removed.push(...node.arguments[0].properties.filter(({ key }) => policyMembers.has(key.name)))
+  }
+  visit(parseAst(code, { lang: 'ts' }))
+  return removed.reduceRight(
+    (rest, { start, end }) => rest.slice(0, start) + rest.slice(end).replace(/^,/, ''),
+    code,
+  )
+}
+
 const clientPlugin = {
   name: 'client',
   resolveId(id, importer) {
@@ -42,7 +74,10 @@ const clientPlugin = {
   load(id) {
     if (id === '\0transport') return lazyTransport
     if (!id.startsWith(source)) return null
-    return replacements[id.slice(source.length)] ?? forCommonJs(readFileSync(id, 'utf8'))
+    return (
+      replacements[id.slice(source.length)] ??
+      forCommonJs(withoutPolicies(readFileSync(id, 'utf8')))
+    )
   },
   // An ES module bundle has no `require`. `process.getBuiltinModule` exists from Node 20.16.
   renderChunk: (code) =>
@@ -74,6 +109,7 @@ export async function bundleClient(entries, library) {
       platform: 'node',
       external,
       makeAbsoluteExternalsRelative: false,
+      treeshake: { manualPureFunctions: guardBuilders },
       plugins: [clientPlugin],
     })
     const { output } = await bundle.write({

@@ -4,10 +4,9 @@
  * a series that does not exist yet.
  */
 import { resourceTypeOfDenial } from '../cluster/access/core/authorizer.ts'
-import { type ApiName } from '../protocol/core/api/apis.ts'
+import { type ApiName, apiNames } from '../protocol/core/api/apis.ts'
 import { type ItemError, type Outcome } from '../protocol/core/api/error-code.ts'
 import { type FetchResponse } from '../protocol/core/api/fetch.ts'
-import { apiNames } from '../protocol/core/api/operations.ts'
 import { type ClientQuotaKey, clientQuotaKeys } from '../config/client-quotas.ts'
 import { resourceTypes } from '../protocol/core/security/acl.ts'
 import { type Clock } from '../ports/clock.ts'

@@ -7,12 +7,15 @@ import { expect, test } from 'vitest'
 import { concatBytes, MalformedBytesError } from '../../src/base/bytes.ts'
 import { nodeId, topicId } from '../../src/base/id.ts'
 import { type ErrorCode, errorCodes, reject } from '../../src/protocol/core/api/error-code.ts'
-import { operationOf } from '../../src/protocol/core/api/operations.ts'
+import { operationOf } from '../../src/protocol/core/api/apis.ts'
 import { ResumingProducers } from '../../src/protocol/kafka/core/apis/resuming-producers.ts'
 import { codecOf } from '../../src/protocol/kafka/core/codecs.ts'
 import { FetchSessions } from '../../src/protocol/kafka/core/apis/fetch-sessions.ts'
-import { ShareSessions } from '../../src/features/queues/core/kafka/share-sessions.ts'
-import { type KafkaApi, type Step } from '../../src/protocol/kafka/core/apis/plan.ts'
+import {
+  type KafkaApi,
+  type Step,
+  ConnectionState,
+} from '../../src/protocol/kafka/core/apis/plan.ts'
 import { kafkaApis } from '../../src/protocol/kafka/core/apis/table.ts'
 import { errorNumbers } from '../../src/protocol/kafka/core/error-numbers.ts'
 import { WireReader } from '../../src/protocol/kafka/core/reader.ts'
@@ -90,7 +93,7 @@ function respondTo(
       partitionCountOf: (name) => (name === 'orders' ? 3 : 0),
     },
     sessions: new FetchSessions(),
-    shareSessions: new ShareSessions(),
+    connectionState: new ConnectionState(),
     resumingProducers: new ResumingProducers(),
     responseBytesMax: () => 1 << 20,
     digests: systemPasswords,

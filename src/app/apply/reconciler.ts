@@ -1,8 +1,7 @@
 /** Reads a cluster's state, validates planned changes against the cluster, and executes them. */
 import { present } from '../../base/assert.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type Apis, type AnyBrokerApi } from '../../protocol/core/api/apis.ts'
 import { type ItemError } from '../../protocol/core/api/error-code.ts'
-import { type AnyBrokerApi } from '../../protocol/core/api/operations.ts'
 import { deadLetterEnableKey, deadLetterKey } from '../../cluster/ownership/core/names.ts'
 import { clusterName } from '../../protocol/core/security/acl.ts'
 import { credentialOf, scramMechanisms } from '../../protocol/core/security/scram.ts'

@@ -5,10 +5,9 @@
  */
 import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
-import { type ApiName, type Apis } from '../../protocol/core/api/apis.ts'
+import { type ApiName, type Apis, operationOf } from '../../protocol/core/api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../protocol/core/api/error-code.ts'
 import { rejectUnservedApi } from '../../protocol/core/api/unserved-api.ts'
-import { operationOf } from '../../protocol/core/api/operations.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import { type ChangeScheduledRequest } from '../../features/queues/core/api/scheduled.ts'
 import { addressText } from '../../client/core/address.ts'

@@ -4,7 +4,7 @@
  * change whose response was lost is retried too, except for deletions (see `SluiceError.outcome`).
  */
 import { type Offset } from '../../base/id.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type Apis, type AnyBrokerApi } from '../../protocol/core/api/apis.ts'
 import { type ConfigEntry, type ConfigResource } from '../../protocol/core/api/cluster-admin.ts'
 import { type ExplainRequest, type PastEvent } from '../../protocol/core/api/explain.ts'
 import { isInternalTopic } from '../../protocol/core/api/internal-topics.ts'
@@ -12,7 +12,6 @@ import { type OffsetSpec } from '../../protocol/core/api/list-offsets.ts'
 import { type FeatureDescription } from '../../protocol/core/api/features.ts'
 import { type BrokerHealth } from '../../protocol/core/api/health.ts'
 import { type PartitionDescription } from '../../protocol/core/api/metadata.ts'
-import { type AnyBrokerApi } from '../../protocol/core/api/operations.ts'
 import { type DescribeQuorumResponse, type ReplicaKey } from '../../protocol/core/api/quorum.ts'
 import { type TopicDependents } from '../../cluster/ownership/core/topic-state.ts'
 import { sleep } from '../../runtime/sleep.ts'

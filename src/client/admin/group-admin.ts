@@ -1,6 +1,6 @@
 /** Implements `admin.groups`: lists, describes and deletes groups, and resets their offsets. */
 import { offset, type Offset, partitionIndex, type TopicId } from '../../base/id.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type Apis, type HandledBy } from '../../protocol/core/api/apis.ts'
 import {
   type DescribedGroup,
   type DescribedMember,
@@ -8,7 +8,6 @@ import {
   type GroupType,
   type ListedGroup,
 } from '../../protocol/core/api/consumer-groups.ts'
-import { type HandledBy } from '../../protocol/core/api/operations.ts'
 import { type OffsetSpec } from '../../protocol/core/api/list-offsets.ts'
 import { type ShareProgress } from '../../features/queues/core/api/share-groups.ts'
 import { type TaskSets } from '../../protocol/core/api/streams-tasks.ts'

@@ -3,7 +3,7 @@
  * are retried until the deadline, which is safe because all these requests are idempotent.
  */
 import { type NodeId } from '../../base/id.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type Apis, type HandledBy } from '../../protocol/core/api/apis.ts'
 import {
   isRetriable,
   outcomeOf,
@@ -11,7 +11,6 @@ import {
   type Outcome,
   type Rejection,
 } from '../../protocol/core/api/error-code.ts'
-import { type HandledBy } from '../../protocol/core/api/operations.ts'
 import { retryBackoff } from '../core/retry-policy.ts'
 import { faultOutcome, TransportFault } from '../../ports/fault.ts'
 import { Backoff } from '../../runtime/backoff.ts'

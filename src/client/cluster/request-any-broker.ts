@@ -4,9 +4,8 @@
  * (`isIdempotent`). Otherwise the call fails with an `unknown` outcome.
  */
 import { type TopicDescription } from '../../protocol/core/api/metadata.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type Apis, operationOf, type AnyBrokerApi } from '../../protocol/core/api/apis.ts'
 import { outcomeOf, type Outcome } from '../../protocol/core/api/error-code.ts'
-import { operationOf, type AnyBrokerApi } from '../../protocol/core/api/operations.ts'
 import { type Address } from '../core/address.ts'
 import { retryBackoff } from '../core/retry-policy.ts'
 import { faultOutcome, TransportFault } from '../../ports/fault.ts'

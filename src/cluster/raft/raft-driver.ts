@@ -12,7 +12,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type Apis, type HandledBy } from '../../protocol/core/api/apis.ts'
 import { type Endpoint } from '../../protocol/core/api/endpoint.ts'
 import { reject, type Outcome } from '../../protocol/core/api/error-code.ts'
 import {
@@ -20,7 +20,6 @@ import {
   type QuorumLeader,
   type SnapshotId,
 } from '../../protocol/core/api/quorum.ts'
-import { type HandledBy } from '../../protocol/core/api/operations.ts'
 import { encodeBatch } from '../../protocol/core/record/batch-writer.ts'
 import { type RaftEvent } from './core/event.ts'
 import { Raft } from './core/raft.ts'

@@ -3,10 +3,9 @@
  * coordinator knows features only through these interfaces.
  */
 import { type PartitionIndex } from '../../base/id.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type Apis, type HandledBy } from '../../protocol/core/api/apis.ts'
 import { type DeleteGroupsResponse } from '../../protocol/core/api/consumer-groups.ts'
 import { type Outcome } from '../../protocol/core/api/error-code.ts'
-import { type HandledBy } from '../../protocol/core/api/operations.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import { type GrowthEstimates } from './core/group/group-growth.ts'
 import {

@@ -5,11 +5,10 @@
  * and then records the transaction as complete (`transaction-completer.ts`).
  */
 import { type PartitionIndex } from '../../base/id.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type Apis, type HandledBy } from '../../protocol/core/api/apis.ts'
 import { reject, type Outcome, type Rejection } from '../../protocol/core/api/error-code.ts'
 import { type ExplainResponse } from '../../protocol/core/api/explain.ts'
 import { offsetsTopic, transactionsTopic } from '../../protocol/core/api/internal-topics.ts'
-import { type HandledBy } from '../../protocol/core/api/operations.ts'
 import {
   producerEpochMax,
   type InitProducerIdResponse,

@@ -20,8 +20,8 @@ import {
   type RequestOptions,
   type Transport,
 } from '../../ports/transport.ts'
-import { bytesRead, bytesWritten } from '../../cluster/access/core/record-bytes.ts'
-import { type FetchResponse } from '../../protocol/core/api/fetch.ts'
+import { type FetchResponse, fetchedBytes } from '../../protocol/core/api/fetch.ts'
+import { producedBytes, type ProduceRequest } from '../../protocol/core/api/produce.ts'
 
 /** The placeholder address of the local node. */
 export const localAddress: Address = { host: 'this node', port: 0 }
@@ -102,11 +102,15 @@ function counted(
     handle: (api, request, context) => {
       if (clients === undefined || context.principal === localNodePrincipal)
         return handler.handle(api, request, context)
-      clients.received(context, api === 'produce' ? bytesWritten(api, request) : 0, clock.nowMs())
+      clients.received(
+        context,
+        api === 'produce' ? producedBytes(request as ProduceRequest) : 0,
+        clock.nowMs(),
+      )
       return handler.handle(api, request, context).then((outcome) => {
         clients.completed(context, api, outcome)
         if (api === 'fetch' && outcome.ok)
-          clients.sent(context, bytesRead(outcome.value as FetchResponse))
+          clients.sent(context, fetchedBytes(outcome.value as FetchResponse))
         return outcome
       })
     },

@@ -1,18 +1,17 @@
 /**
- * Wraps a request handler with the authorization guards of `cluster/access/core`. The handler receives only the authorized part
+ * Wraps a request handler with the `permission` of each operation. The handler receives only the authorized part
  * of a request, and the caller gets errors for the rest.
  */
 import { type TopicId } from '../../base/id.ts'
 import { findListener } from '../../base/listener-name.ts'
-import { type Apis, type ApiName } from '../../protocol/core/api/apis.ts'
+import { type Apis, type ApiName, operationOf } from '../../protocol/core/api/apis.ts'
 import { reject, type ItemError, type Outcome } from '../../protocol/core/api/error-code.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import { type TopicNames } from '../../protocol/core/api/topic-names.ts'
 import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
 import { deniedItems } from '../../cluster/access/core/audit.ts'
 import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
-import { type Guard, type AllowedPart } from '../../cluster/access/core/guards/guard.ts'
-import { guards } from '../../cluster/access/core/guards/table.ts'
+import { type AllowedPart } from '../../protocol/core/api/guards.ts'
 import { type RequestHandler } from '../../ports/request-handler.ts'
 import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
 
@@ -45,8 +44,7 @@ export function authorized(
         return Promise.resolve(
           reject('NOT_READY', 'This node is starting and has not loaded the ACLs yet.'),
         )
-      const guard: Guard<A> = guards[api]
-      const decision = guard(access, request)
+      const decision = operationOf(api).permission(access, request)
       if (decision === undefined) return handler.handle(api, request, context)
       if (!('code' in decision))
         return handleAllowedPart({ handler, onDenied }, api, decision, context)

@@ -12,11 +12,10 @@ import {
   mutationsIn,
   withoutThrottled,
 } from '../../cluster/access/core/mutations.ts'
-import { type ApiName, type Apis } from '../../protocol/core/api/apis.ts'
+import { type ApiName, type Apis, operationOf } from '../../protocol/core/api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../protocol/core/api/error-code.ts'
 import { type FetchResponse } from '../../protocol/core/api/fetch.ts'
 import { localNodePrincipal, type RequestContext } from '../../protocol/core/api/request-context.ts'
-import { type ShareFetchResponse } from '../../features/queues/core/api/share-groups.ts'
 import {
   clientQuotaKeys,
   type ClientQuotaKey,
@@ -29,7 +28,6 @@ import { normalizeAddress } from '../../protocol/core/security/address.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type RequestHandler } from '../../ports/request-handler.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { bytesRead, bytesWritten } from '../../cluster/access/core/record-bytes.ts'
 
 /** A caller's budgets, one for each quota that applies to it. Callers that share a quota share its budget. */
 type Budgets = Readonly<Partial<Record<ClientQuotaKey, RateLimiter>>>
@@ -68,12 +66,6 @@ const unitsPerSecond: Readonly<Record<ClientQuotaKey, number>> = {
   controller_mutation_rate: 1,
   producer_ids_rate: 1,
   offset_commits_rate: 1,
-}
-
-/** The quotas on the number of requests of one API. */
-const requestCountQuotas: Readonly<Partial<Record<ApiName, ClientQuotaKey>>> = {
-  'init-producer-id': 'producer_ids_rate',
-  'commit-offsets': 'offset_commits_rate',
 }
 
 export interface ClientQuotasOptions {
@@ -140,9 +132,10 @@ export class ClientQuotas {
     const bytes = bytesBudget(api, budgets)
     if (bytes === undefined && time === undefined) return pending
     return pending.then(async (outcome) => {
-      if (outcome.ok && !isWrite(api))
-        bytes?.spend(bytesRead(outcome.value as FetchResponse), clock.nowMs())
-      const bytesQuota = isWrite(api) ? 'producer_byte_rate' : 'consumer_byte_rate'
+      const { readBytes } = operationOf(api)
+      if (outcome.ok && readBytes !== undefined)
+        bytes?.spend(readBytes(outcome.value), clock.nowMs())
+      const bytesQuota = readBytes === undefined ? 'producer_byte_rate' : 'consumer_byte_rate'
       const bytesMs = this.#throttleMs(bytesQuota, bytes)
       await this.#pause(context, Math.max(bytesMs, this.#throttleMs('request_percentage', time)))
       return outcome
@@ -158,14 +151,18 @@ export class ClientQuotas {
     const [changes, bytes] = [budgets.controller_mutation_rate, bytesBudget(api, budgets)]
     if (changes !== undefined && isMutation(api))
       return this.#mutate(handler, call as LimitedCall<MutationName>, changes)
-    const counted = requestCountQuotas[api]
+    const counted = operationOf(api).requestQuota
     if (counted !== undefined && budgets[counted] !== undefined)
       return this.#count(handler, call, counted, budgets[counted])
-    if (bytes !== undefined && api === 'fetch')
-      return this.#fetch(handler, call as LimitedCall<'fetch'>, bytes)
-    if (bytes !== undefined && api === 'share-fetch')
-      return this.#shareFetch(handler, call as LimitedCall<'share-fetch'>, bytes)
-    const rejection = bytes && this.#chargeWrite(call, bytes)
+    if (bytes === undefined) return handler.handle(api, request, context)
+    if (api === 'fetch') return this.#fetch(handler, call as LimitedCall<'fetch'>, bytes)
+    const { writtenBytes, withinQuota } = operationOf(api)
+    if (withinQuota !== undefined) {
+      const bytesMax = Math.ceil(bytes.perSecond())
+      const isExceeded = bytes.waitMs(this.#options.clock.nowMs()) > debtMsMax
+      return handler.handle(api, withinQuota(request, { bytesMax, isExceeded }), context)
+    }
+    const rejection = writtenBytes && this.#chargeWrite(writtenBytes(request), context, bytes)
     return rejection === undefined
       ? handler.handle(api, request, context)
       : Promise.resolve(rejection)
@@ -175,17 +172,14 @@ export class ClientQuotas {
    * Charges a write before it is handled, so that parallel requests see each other's usage. Kafka clients are
    * throttled, never rejected.
    */
-  #chargeWrite(
-    { api, request, context }: LimitedCall<ApiName>,
-    budget: RateLimiter,
-  ): Rejection | undefined {
+  #chargeWrite(bytes: number, context: RequestContext, budget: RateLimiter): Rejection | undefined {
     const nowMs = this.#options.clock.nowMs()
     const debtMs = budget.waitMs(nowMs)
     if (debtMs > debtMsMax && context.throttle === undefined) {
       const message = `The produce quota (producer_byte_rate) is exceeded, and nothing was appended: retry in ${debtMs - debtMsMax} ms.`
       return reject('THROTTLED', message)
     }
-    budget.spend(bytesWritten(api, request), nowMs)
+    budget.spend(bytes, nowMs)
     return undefined
   }
 
@@ -212,18 +206,6 @@ export class ClientQuotas {
           )
     if (delayMs > 0) await sleep(clock, delayMs, context.signal)
     return outcome
-  }
-
-  /** Limits the records like `#fetch`. The acknowledgements in the request are always processed. */
-  async #shareFetch(
-    handler: RequestHandler,
-    { request, context }: LimitedCall<'share-fetch'>,
-    budget: RateLimiter,
-  ): Promise<Outcome<ShareFetchResponse>> {
-    const bytesMax = Math.min(request.bytesMax, Math.ceil(budget.perSecond()))
-    const isOverDebtLimit = budget.waitMs(this.#options.clock.nowMs()) > debtMsMax
-    const recordCountMax = isOverDebtLimit ? 0 : request.recordCountMax
-    return handler.handle('share-fetch', { ...request, bytesMax, recordCountMax }, context)
   }
 
   /**
@@ -354,11 +336,8 @@ function mutationThrottleMessage(waitMs: number): string {
   return `The quota for topic changes (controller_mutation_rate) is exceeded: retry in ${waitMs} ms.`
 }
 
-function isWrite(api: ApiName): boolean {
-  return api === 'produce' || api === 'restore-records'
-}
-
 function bytesBudget(api: ApiName, budgets: Budgets): RateLimiter | undefined {
-  if (isWrite(api)) return budgets.producer_byte_rate
-  return api === 'fetch' || api === 'share-fetch' ? budgets.consumer_byte_rate : undefined
+  const { writtenBytes, readBytes } = operationOf(api)
+  if (writtenBytes !== undefined) return budgets.producer_byte_rate
+  return readBytes === undefined ? undefined : budgets.consumer_byte_rate
 }

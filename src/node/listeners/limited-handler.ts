@@ -2,9 +2,8 @@
  * Enforces limits on a decoded request from any protocol, before it is authorized or handled: the length of its
  * strings, the number of its expensive entries, and the number of items inside a classic group's opaque bytes.
  */
-import { type ApiName } from '../../protocol/core/api/apis.ts'
-import { entryCheckOf, type RequestCheck } from '../../protocol/core/api/entry-limits.ts'
-import { stringCheckOf } from '../../protocol/core/api/string-check.ts'
+import { type ApiName, operationOf } from '../../protocol/core/api/apis.ts'
+import { stringCheckOf, type RequestCheck } from '../../protocol/core/api/string-check.ts'
 import { rejectEmbeddedItems } from '../../log/coordinators/core/group/classic/embedded-items.ts'
 import {
   consumerAssignment,
@@ -46,7 +45,9 @@ function checksOf<A extends ApiName>(api: A): readonly RequestCheck<A>[] {
   let checks = checksByApi.get(api) as readonly RequestCheck<A>[] | undefined
   if (checks === undefined) {
     const embedded: RequestCheck<A> | undefined = embeddedChecks[api]
-    checks = [entryCheckOf(api), stringCheckOf(api), embedded].filter((each) => each !== undefined)
+    checks = [operationOf(api).limit, stringCheckOf(api), embedded].filter(
+      (each) => each !== undefined,
+    )
     checksByApi.set(api, checks)
   }
   return checks

@@ -4,10 +4,14 @@
  * metadata may be old, so any other response could be wrong.
  */
 import { type NodeId } from '../../base/id.ts'
-import { type ApiName, type Apis } from '../../protocol/core/api/apis.ts'
+import {
+  type ApiName,
+  type Apis,
+  apisHandledBy,
+  apisOfBrokers,
+} from '../../protocol/core/api/apis.ts'
 import { reject, type Outcome } from '../../protocol/core/api/error-code.ts'
 import { rejectUnservedApi } from '../../protocol/core/api/unserved-api.ts'
-import { apisHandledBy, apisOfBrokers } from '../../protocol/core/api/operations.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import { type Broker } from '../../log/broker/broker.ts'
 import { type ControllerRuntime } from '../../cluster/controller/controller-runtime.ts'

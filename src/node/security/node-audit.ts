@@ -4,7 +4,7 @@
  */
 import { RateLimiter } from '../../base/rate-limiter.ts'
 import { type NodeId, type TopicId } from '../../base/id.ts'
-import { type Apis, type ApiName } from '../../protocol/core/api/apis.ts'
+import { type Apis, type ApiName, operationOf } from '../../protocol/core/api/apis.ts'
 import { type ItemError, type Outcome } from '../../protocol/core/api/error-code.ts'
 import { type MetadataRequest } from '../../protocol/core/api/metadata.ts'
 import {
@@ -22,9 +22,6 @@ import { type ListenOptions } from '../../ports/transport.ts'
 import { type AuthorizationState, type Caller } from '../listeners/authorized-handler.ts'
 
 type AuditPorts = Pick<Ports, 'clock' | 'openAudit' | 'telemetry'>
-
-/** Operations that auto-create the topics that they name. Their responses do not show whether they did. */
-const autoCreatingApis: ReadonlySet<ApiName> = new Set(['metadata', 'streams-group-heartbeat'])
 
 /**
  * An unauthenticated HTTP request costs its sender nothing, so its denials must not be able to flood the audit topic.
@@ -77,7 +74,8 @@ export class NodeAudit {
         context: RequestContext,
       ): PromiseLike<Outcome<Apis[A]['response']>> => {
         if (this.#isNode(context)) return handler.handle(api, request, context)
-        const audited = autoCreatingApis.has(api) ? this.#withCreationAudit(api, context) : context
+        const audited =
+          operationOf(api).createsTopics === true ? this.#withCreationAudit(api, context) : context
         return handler.handle(api, request, audited).then((outcome) => {
           this.#auditOutcome({ api, request, outcome }, context)
           if (api === 'metadata') this.#auditDeniedCreations(request as MetadataRequest, context)

@@ -4,7 +4,8 @@
  */
 import { fromJSON, type Options, type PackageDefinition } from '@grpc/proto-loader'
 import { present } from '../../base/assert.ts'
-import { apiNames, operationOf, type ServiceName } from '../core/api/operations.ts'
+import { apiNames, operationOf } from '../core/api/apis.ts'
+import { type ServiceName } from '../core/api/operation.ts'
 import { protos } from './protos.ts'
 
 /** The types in `messages.ts` are generated for these loader options. */

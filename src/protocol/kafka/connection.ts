@@ -10,7 +10,6 @@ import { type ApiName, type Apis } from '../core/api/apis.ts'
 import { type Outcome } from '../core/api/error-code.ts'
 import { FetchSessions } from './core/apis/fetch-sessions.ts'
 import { ResumingProducers } from './core/apis/resuming-producers.ts'
-import { ShareSessions } from '../../features/queues/core/kafka/share-sessions.ts'
 import { type RequestHeader } from './core/header.ts'
 import { systemPasswords } from '../../host/system/security/system-passwords.ts'
 import { dispatch, failureOf, type ListenerService } from '../listener/dispatch.ts'
@@ -44,6 +43,7 @@ import type { RejectionLog } from '../listener/rejection-log.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
 import { readInto } from './socket-reads.ts'
 import { type Movement, watchProgress } from '../../host/system/sockets/socket-progress.ts'
+import { ConnectionState } from './core/apis/plan.ts'
 
 export interface KafkaConnectionOptions {
   readonly service: ListenerService
@@ -75,7 +75,7 @@ export class KafkaConnection {
   readonly #responses: ResponseQueue
   readonly #writer: ResponseWriter
   readonly #sessions = new FetchSessions()
-  readonly #shareSessions = new ShareSessions()
+  readonly #connectionState = new ConnectionState()
   readonly #resumingProducers = new ResumingProducers()
   /** Absent if the listener does not use SASL. */
   readonly #authenticator: KafkaAuthenticator | undefined
@@ -278,7 +278,7 @@ export class KafkaConnection {
         topics,
         served: served.versions,
         sessions: this.#sessions,
-        shareSessions: this.#shareSessions,
+        connectionState: this.#connectionState,
         resumingProducers: this.#resumingProducers,
         responseBytesMax: this.#fetchBytesMax,
         wallMs: service.clock.wallMs,

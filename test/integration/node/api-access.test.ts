@@ -7,10 +7,14 @@ import { expect, test } from 'vitest'
 import { present } from '../../../src/base/assert.ts'
 import { clusterId, nodeId, topicId } from '../../../src/base/id.ts'
 import { Authorizer } from '../../../src/cluster/access/core/authorizer.ts'
-import { guards } from '../../../src/cluster/access/core/guards/table.ts'
-import { type ApiName, apis } from '../../../src/protocol/core/api/apis.ts'
+import {
+  type ApiName,
+  apis,
+  apiNames,
+  apisOfBrokers,
+  operationOf,
+} from '../../../src/protocol/core/api/apis.ts'
 import { parseSettings } from '../../../src/config/parse.ts'
-import { apiNames, apisOfBrokers } from '../../../src/protocol/core/api/operations.ts'
 import { localNodePrincipal } from '../../../src/protocol/core/api/request-context.ts'
 import { type Kind } from '../../../src/protocol/core/api/shape.ts'
 import { quotaResource } from '../../../src/config/client-quotas.ts'
@@ -196,7 +200,7 @@ function isOnCluster(api: ApiName): boolean {
     mayCreate: () => false,
     denialToCreate: () => undefined,
   }
-  const decision = guards[api](access as never, sample(apis[api].request) as never)
+  const decision = operationOf(api).permission(access as never, sample(apis[api].request) as never)
   return decision === undefined && resources.size === 1 && resources.has('cluster')
 }
 
@@ -229,7 +233,7 @@ test('a report about a job of a topic that the caller may not read is dropped', 
   const access = present(authorizer.accessOf('User:ann', '10.0.0.1:99'), 'the ACLs of a user')
   const field = 'partitions.acknowledgements.report.job.topicId'
   const request = sample(apis['share-fetch'].request, field) as never
-  const decision = guards['share-fetch'](access, request)
+  const decision = operationOf('share-fetch').permission(access, request)
   expect(decision).toHaveProperty('request.partitions.0.acknowledgements.0.type', 'accept')
   expect(decision).not.toHaveProperty('request.partitions.0.acknowledgements.0.report')
 })
@@ -238,7 +242,7 @@ test('a streams group does not show the topics of its topology to a caller who m
   const superUsers = new Set<string>()
   const authorizer = new Authorizer({ image: () => image, superUsers, allowsIfNoAcl: false })
   const access = present(authorizer.accessOf('User:ann', '10.0.0.1:99'), 'the ACLs of a user')
-  const decision = guards['describe-groups'](access, { groupIds: ['open'] })
+  const decision = operationOf('describe-groups').permission(access, { groupIds: ['open'] })
   const { response } = apis['describe-groups']
   const { groups } = sample(response, 'groups.topology.subtopologies.sourceTopics') as never
   const streams = { groups: [{ ...(groups[0] as object), type: 'streams' }] } as never

@@ -2,8 +2,12 @@
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { partitionIndex } from '../../../src/base/id.ts'
-import { type ApiName, apis } from '../../../src/protocol/core/api/apis.ts'
-import { apisOfBrokers, operationOf } from '../../../src/protocol/core/api/operations.ts'
+import {
+  type ApiName,
+  apis,
+  apisOfBrokers,
+  operationOf,
+} from '../../../src/protocol/core/api/apis.ts'
 import { stringCheckOf } from '../../../src/protocol/core/api/string-check.ts'
 import { shapePaths, shapeValue } from '../../limits/large-requests.ts'
 import { withBrokers } from '../log/broker/broker-fixture.ts'

@@ -1,8 +1,7 @@
 /** No request that the gRPC listener can decode may crash a broker. `npm run broken-frames` covers Kafka's protocol. */
 import { expect, test } from 'vitest'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
-import { apis } from '../../../src/protocol/core/api/apis.ts'
-import { apiNames, operationOf } from '../../../src/protocol/core/api/operations.ts'
+import { apis, apiNames, operationOf } from '../../../src/protocol/core/api/apis.ts'
 import { type Kind } from '../../../src/protocol/core/api/shape.ts'
 import { runsPerApi } from '../../tuning/run-count.ts'
 import { applications, longMax, orders, overGrpc, startBroker } from './fuzzing-fixture.ts'

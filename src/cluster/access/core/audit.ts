@@ -1,13 +1,13 @@
 /**
- * Derives the audit events of a completed request: every administrative change (`changes.ts`) with the ACL that allowed
+ * Derives the audit events of a completed request: every administrative change (its operation's `audit`) with the ACL that allowed
  * it, and every authorization failure. An allowed request that only produces or consumes records has no events.
  */
 import { type TopicId } from '../../../base/id.ts'
-import { type ApiName, type Apis } from '../../../protocol/core/api/apis.ts'
+import { type ApiName, type Apis, operationOf } from '../../../protocol/core/api/apis.ts'
 import { type ItemError, type Outcome } from '../../../protocol/core/api/error-code.ts'
 import { type Authorizer, resourceTypeOfDenial } from './authorizer.ts'
 import { formatAcl } from '../../../protocol/core/security/acl.ts'
-import { type AuditedChange, changesOf, onTopic } from './changes.ts'
+import { type AuditedChange, onTopic } from '../../../protocol/core/api/audited-change.ts'
 
 /** One administrative change or one denied access. */
 export interface AuditEvent {
@@ -42,7 +42,7 @@ export function auditEvents<A extends ApiName>(
 ): readonly AuditEvent[] {
   const { api, request, outcome, nameOf } = completed
   if (!outcome.ok) return isDenial(outcome) ? [deniedEvent(outcome)] : []
-  const changes = changesOf(api, { request, response: outcome.value, nameOf })
+  const changes = operationOf(api).audit?.({ request, response: outcome.value, nameOf }) ?? []
   return [
     ...deniedItems(outcome.value).map(deniedEvent),
     ...changes.map((change) => allowedEvent(change, completed, authorizer)),

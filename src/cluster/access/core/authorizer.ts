@@ -20,6 +20,7 @@ import {
 } from '../../../protocol/core/security/acl.ts'
 import { AclIndex, type Caller } from '../../../protocol/core/security/acl-index.ts'
 import { normalizeAddress } from '../../../protocol/core/security/address.ts'
+import { type Permissions } from '../../../protocol/core/api/guards.ts'
 
 export interface AuthorizerOptions {
   readonly image: () => Pick<MetadataImage, 'acls' | 'topics' | 'topicIds'>
@@ -111,7 +112,7 @@ const topicCountMax = 100_000
 type TopicDecisions = { [O in RequestOperation]?: Rejection | undefined }
 
 /** The permissions of one caller. An instance is valid until the ACLs change. */
-export class Access {
+export class Access implements Permissions {
   readonly caller: Caller
   readonly #index: AclIndex
   readonly #options: AuthorizerOptions

@@ -7,7 +7,7 @@ import { type ApiName, type Apis } from '../../../protocol/core/api/apis.ts'
 import { type NewTopic } from '../../../protocol/core/api/cluster-admin.ts'
 import { type Rejection } from '../../../protocol/core/api/error-code.ts'
 import { type MetadataImage } from '../../metadata/core/image/image.ts'
-import { type AllowedPart, splitAllowed } from './guards/guard.ts'
+import { type AllowedPart, splitAllowed } from '../../../protocol/core/api/guards.ts'
 
 /** The metadata and the setting that the counts depend on. */
 export interface MutationView {

@@ -1,7 +1,6 @@
 /** What a feature adds to the controller: the decisions of its own operations, and rules for the others. */
 import { type ClusterId } from '../../../base/id.ts'
-import { type Apis } from '../../../protocol/core/api/apis.ts'
-import { type HandledBy } from '../../../protocol/core/api/operations.ts'
+import { type Apis, type HandledBy } from '../../../protocol/core/api/apis.ts'
 import { type ClusterView, type Decision } from './decision.ts'
 import { type FeatureRules } from './feature-rules.ts'
 import { type SoftState } from './soft-state.ts'

@@ -5,7 +5,7 @@
  */
 import { FairShare } from '../../../base/fair-share.ts'
 import { type NodeId } from '../../../base/id.ts'
-import { type Apis } from '../../../protocol/core/api/apis.ts'
+import { type Apis, operationOf } from '../../../protocol/core/api/apis.ts'
 import {
   isRetriable,
   type Outcome,
@@ -13,7 +13,6 @@ import {
   reject,
   type Rejection,
 } from '../../../protocol/core/api/error-code.ts'
-import { operationOf } from '../../../protocol/core/api/operations.ts'
 import {
   localNodePrincipal,
   type RequestContext,

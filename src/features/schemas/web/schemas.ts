@@ -1,11 +1,11 @@
 /** The endpoints for the schema registry. The registry's guards authorize every request. */
 import { type Apis } from '../../../protocol/core/api/apis.ts'
-import { topicOfSubject } from '../core/guards/schemas.ts'
 import {
   type CompatibilityLevel,
   latestVersion,
   type SchemaText,
   type SubjectVersion,
+  topicOfSubject,
 } from '../core/api/schemas.ts'
 import { validateSubject } from '../core/registry/registration.ts'
 import { subjectOf } from '../core/wire-format.ts'

@@ -21,8 +21,8 @@ import { type RequestContext } from '../../../protocol/core/api/request-context.
 import {
   type StreamsGroupHeartbeatRequest,
   type StreamsGroupHeartbeatResponse,
-  type StreamsStatus,
 } from '../core/api/streams-groups.ts'
+import { type StreamsStatus } from '../../../protocol/core/api/streams-tasks.ts'
 import { planTopology } from '../core/coordinator/plan-topology.ts'
 import { StoreReports } from '../core/coordinator/store-reports.ts'
 import { decideStreamsGroupHeartbeat } from '../core/coordinator/streams-decisions.ts'

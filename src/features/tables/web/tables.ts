@@ -1,8 +1,12 @@
 /** The endpoints for Iceberg tables. A table has the ACLs of its topic. */
 import { commandLine } from '../../../base/command-line.ts'
-import { tableActionOperations } from '../core/guards/tables.ts'
 import { anonymous } from '../../../protocol/core/api/request-context.ts'
-import { type TableAction, type TableDescription, topicOfTable } from '../core/api/tables.ts'
+import {
+  type TableAction,
+  type TableDescription,
+  topicOfTable,
+  tableActionOperations,
+} from '../core/api/tables.ts'
 import { catalogPath } from '../core/catalog.ts'
 import { type TableRow } from '../core/views/table-views.ts'
 import { parseCatalogUrl, tableSnippets } from '../admin/table-snippets.ts'

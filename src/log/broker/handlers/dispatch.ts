@@ -1,15 +1,16 @@
 /**
  * Dispatches each request to its handler or forwards it to the controller, like Kafka's KafkaApis. The table in
- * `protocol/core/api/operations.ts` decides which. The operations of a feature have their handlers in its service.
+ * `protocol/core/api/apis.ts` decides which. The operations of a feature have their handlers in its service.
  */
-import { type ApiName, type Apis } from '../../../protocol/core/api/apis.ts'
-import { reject, type Outcome } from '../../../protocol/core/api/error-code.ts'
 import {
+  type ApiName,
+  type Apis,
   apisHandledBy,
   apiNames,
   operationOf,
   type BrokerApi,
-} from '../../../protocol/core/api/operations.ts'
+} from '../../../protocol/core/api/apis.ts'
+import { reject, type Outcome } from '../../../protocol/core/api/error-code.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
 import { type GroupApi } from '../../coordinators/group-feature.ts'
 import { type TransactionApi } from '../../coordinators/transaction-coordinator.ts'

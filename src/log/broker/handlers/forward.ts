@@ -4,9 +4,8 @@
  * `UNKNOWN_OUTCOME`. At the deadline, the error blames the quorum only if the controller was seen to be missing.
  */
 import { type FairShare } from '../../../base/fair-share.ts'
-import { type ApiName, type Apis } from '../../../protocol/core/api/apis.ts'
+import { type ApiName, type Apis, operationOf } from '../../../protocol/core/api/apis.ts'
 import { reject, type Outcome, type Rejection } from '../../../protocol/core/api/error-code.ts'
-import { operationOf } from '../../../protocol/core/api/operations.ts'
 import {
   localNodePrincipal,
   type RequestContext,

@@ -17,6 +17,9 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { isNode } from './guards.ts'
+import { notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /**
  * The ISR that a leader proposes. Each member has the broker epoch that the leader saw in its fetch requests (KIP-903).
@@ -45,7 +48,9 @@ export const partitionAlteration = shape({
 })
 export type PartitionAlteration = Value<typeof partitionAlteration>
 
-export const alterPartition = {
+export const alterPartition = defineOperation({
+  service: 'Controller',
+  handledBy: 'active-controller',
   /** Changes for several partitions with the same leader. */
   request: shape({ brokerId: nodeId, brokerEpoch, partitions: list(partitionAlteration) }),
   /**
@@ -65,6 +70,8 @@ export const alterPartition = {
       }),
     ),
   }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type AlterPartitionRequest = Value<typeof alterPartition.request>
 export type AlterPartitionResponse = Value<typeof alterPartition.response>

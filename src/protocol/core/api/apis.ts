@@ -1,6 +1,6 @@
 /**
- * The table of all inter-process operations, with the request and response shapes of each. Transports and handlers are
- * typed over this table, and the gRPC mapping is derived from it.
+ * Lists all operations between processes by name, and derives the types over which transports and handlers are written.
+ * `operation.ts` says what an operation declares.
  */
 import { alterPartition } from './alter-partition.ts'
 import { brokerHeartbeat } from './broker-heartbeat.ts'
@@ -21,8 +21,6 @@ import {
   listGroups,
 } from './consumer-groups.ts'
 import { deleteRecords } from './delete-records.ts'
-import { backupStep } from '../../../features/tiered-storage/core/api/backup.ts'
-import { restoreRecords } from '../../../features/tiered-storage/core/api/restore-records.ts'
 import { describeProducers } from './describe-producers.ts'
 import { explain } from './explain.ts'
 import { describeFeatures, updateFeatures } from './features.ts'
@@ -32,14 +30,6 @@ import { listOffsets } from './list-offsets.ts'
 import { describeHealth } from './health.ts'
 import { alterReplicaLogDirs, describeLogDirs, eraseDeletedRecords } from './log-directories.ts'
 import { metadata } from './metadata.ts'
-import {
-  alterMirror,
-  describeMirrors,
-  noteCopies,
-  reportMirror,
-  startMirror,
-  syncMirror,
-} from '../../../features/mirrors/core/api/mirrors.ts'
 import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
 import { produce } from './produce.ts'
 import { allocateProducerIds, initProducerId } from './producer-ids.ts'
@@ -59,12 +49,6 @@ import { registerBroker, unregisterBroker } from './register-broker.ts'
 import { readRange } from './read-range.ts'
 import { replicaFetch } from './replica-fetch.ts'
 import {
-  changeScheduled,
-  describeScheduled,
-  listScheduled,
-} from '../../../features/queues/core/api/scheduled.ts'
-import { changeSchedule, listSchedules } from '../../../features/queues/core/api/schedules.ts'
-import {
   alterUsers,
   checkRights,
   createAcls,
@@ -72,19 +56,6 @@ import {
   describeAcls,
   describeUsers,
 } from './security.ts'
-import {
-  alterShareOffsets,
-  claimShareState,
-  describeShareOffsets,
-  resetShareState,
-  saveShareState,
-  shareFetch,
-  shareGroupHeartbeat,
-  readShareBacklogs,
-} from '../../../features/queues/core/api/share-groups.ts'
-import { countRecords } from '../../../features/queues/core/api/count-records.ts'
-import { describeJobs } from '../../../features/queues/core/api/jobs.ts'
-import { streamsGroupHeartbeat } from '../../../features/streams/core/api/streams-groups.ts'
 import {
   abortTransaction,
   addOffsetsToTransaction,
@@ -94,12 +65,12 @@ import {
   listTransactions,
   writeTransactionMarkers,
 } from './transactions.ts'
-import { type Kind, type Value } from './shape.ts'
-import { schemaApis } from '../../../features/schemas/core/api/schemas.ts'
-import { tableApis } from '../../../features/tables/core/api/tables.ts'
+import { type Value } from './shape.ts'
 import { demoteBroker, probeBroker, reportHealth } from './demotion.ts'
 import { restoreMetadata } from './restore-metadata.ts'
 import { describeClients } from './clients.ts'
+import { featureOperations } from '../../../features/operations.ts'
+import { type HandlerRole, type ControllerRole, type Operation } from './operation.ts'
 
 export const apis = {
   produce,
@@ -107,11 +78,11 @@ export const apis = {
   'list-offsets': listOffsets,
   'offset-for-leader-epoch': offsetForLeaderEpoch,
   'delete-records': deleteRecords,
-  'restore-records': restoreRecords,
   'describe-producers': describeProducers,
+  'init-producer-id': initProducerId,
+
   'find-coordinator': findCoordinator,
   'consumer-group-heartbeat': consumerGroupHeartbeat,
-  'streams-group-heartbeat': streamsGroupHeartbeat,
   'join-group': joinGroup,
   'sync-group': syncGroup,
   heartbeat,
@@ -122,17 +93,7 @@ export const apis = {
   'describe-groups': describeGroups,
   'list-groups': listGroups,
   'delete-groups': deleteGroups,
-  'share-group-heartbeat': shareGroupHeartbeat,
-  'share-fetch': shareFetch,
-  'describe-share-offsets': describeShareOffsets,
-  'alter-share-offsets': alterShareOffsets,
-  'claim-share-state': claimShareState,
-  'save-share-state': saveShareState,
-  'reset-share-state': resetShareState,
-  'describe-jobs': describeJobs,
-  'read-jobs': describeJobs,
-  'count-records': countRecords,
-  'read-share-backlogs': readShareBacklogs,
+
   'add-partitions-to-transaction': addPartitionsToTransaction,
   'add-offsets-to-transaction': addOffsetsToTransaction,
   'end-transaction': endTransaction,
@@ -140,56 +101,39 @@ export const apis = {
   'list-transactions': listTransactions,
   'abort-transaction': abortTransaction,
   'write-transaction-markers': writeTransactionMarkers,
-  'list-scheduled': listScheduled,
-  'describe-scheduled': describeScheduled,
-  'change-scheduled': changeScheduled,
-  'list-schedules': listSchedules,
-  'change-schedule': changeSchedule,
+
   'replica-fetch': replicaFetch,
   'read-range': readRange,
-  metadata,
-  'create-topics': createTopics,
-  'delete-topics': deleteTopics,
-  'create-partitions': createPartitions,
-  'alter-configs': alterConfigs,
-  'describe-configs': describeConfigs,
-  'elect-leaders': electLeaders,
-  'unregister-broker': unregisterBroker,
-  'demote-broker': demoteBroker,
   'probe-broker': probeBroker,
-  'report-health': reportHealth,
-  'alter-reassignments': alterReassignments,
-  'list-reassignments': listReassignments,
+
+  metadata,
+  'describe-configs': describeConfigs,
   'describe-features': describeFeatures,
-  'update-features': updateFeatures,
-  'restore-metadata': restoreMetadata,
-  'init-producer-id': initProducerId,
-  'allocate-producer-ids': allocateProducerIds,
   'describe-log-dirs': describeLogDirs,
-  'describe-health': describeHealth,
   'describe-clients': describeClients,
+  'describe-health': describeHealth,
   'alter-replica-log-dirs': alterReplicaLogDirs,
   'erase-deleted-records': eraseDeletedRecords,
   explain,
   'check-rights': checkRights,
-  'backup-step': backupStep,
+  'create-topics': createTopics,
+  'delete-topics': deleteTopics,
+  'create-partitions': createPartitions,
+  'alter-configs': alterConfigs,
+  'elect-leaders': electLeaders,
+  'alter-reassignments': alterReassignments,
+  'list-reassignments': listReassignments,
+  'unregister-broker': unregisterBroker,
+  'demote-broker': demoteBroker,
+  'restore-metadata': restoreMetadata,
+  'update-features': updateFeatures,
   'describe-acls': describeAcls,
   'create-acls': createAcls,
   'delete-acls': deleteAcls,
   'describe-resources': describeResources,
   'describe-users': describeUsers,
   'alter-users': alterUsers,
-  'start-mirror': startMirror,
-  'alter-mirror': alterMirror,
-  'describe-mirrors': describeMirrors,
-  'report-mirror': reportMirror,
-  'sync-mirror': syncMirror,
-  'note-copies': noteCopies,
-  ...schemaApis,
-  ...tableApis,
-  'register-broker': registerBroker,
-  'broker-heartbeat': brokerHeartbeat,
-  'alter-partition': alterPartition,
+
   vote,
   'begin-quorum-epoch': beginQuorumEpoch,
   'end-quorum-epoch': endQuorumEpoch,
@@ -198,7 +142,15 @@ export const apis = {
   'describe-quorum': describeQuorum,
   'add-voter': addVoter,
   'remove-voter': removeVoter,
-} as const satisfies Record<string, { readonly request: Kind; readonly response: Kind }>
+
+  'register-broker': registerBroker,
+  'broker-heartbeat': brokerHeartbeat,
+  'report-health': reportHealth,
+  'alter-partition': alterPartition,
+  'allocate-producer-ids': allocateProducerIds,
+
+  ...featureOperations,
+}
 
 /** Name of an operation. */
 export type ApiName = keyof typeof apis
@@ -209,4 +161,50 @@ export type Apis = {
     readonly request: Value<(typeof apis)[A]['request']>
     readonly response: Value<(typeof apis)[A]['response']>
   }
+}
+
+/** The names of the operations whose declarations match `Columns`. */
+type ApisWith<Columns> = {
+  [A in ApiName]: (typeof apis)[A] extends Columns ? A : never
+}[ApiName]
+
+/** Operations that one of these roles handles. */
+export type HandledBy<Role extends HandlerRole> = ApisWith<{ readonly handledBy: Role }>
+
+/** Operations that brokers handle without forwarding them to a controller. */
+export type BrokerApi = Exclude<ApiName, HandledBy<ControllerRole>>
+
+/**
+ * Operations that are not routed to a partition leader: any broker handles or forwards them, or a coordinator handles
+ * them.
+ */
+export type AnyBrokerApi =
+  | Exclude<BrokerApi, HandledBy<'partition-leader'>>
+  | ApisWith<{ readonly viaBrokers?: true }>
+
+export const apiNames = Object.keys(apis) as readonly ApiName[]
+
+export type OperationOf<A extends ApiName> = Operation<Apis[A]['request'], Apis[A]['response']>
+
+const operations: { readonly [A in ApiName]: OperationOf<A> } = apis
+
+export function operationOf<A extends ApiName>(api: A): OperationOf<A> {
+  return operations[api]
+}
+
+/** Returns the operations that one of these controller roles handles. */
+export function apisHandledBy<Role extends ControllerRole>(
+  ...roles: readonly Role[]
+): readonly HandledBy<Role>[] {
+  const hasRole = (api: ApiName): api is HandledBy<Role> =>
+    roles.some((role) => role === operations[api].handledBy)
+  return apiNames.filter(hasRole)
+}
+
+/** Returns the operations that broker listeners serve: those that brokers handle or forward. */
+export function apisOfBrokers(): readonly ApiName[] {
+  const controllerApis = new Set<ApiName>(
+    apisHandledBy('active-controller', 'quorum-leader', 'voter'),
+  )
+  return apiNames.filter((api) => !controllerApis.has(api) || operationOf(api).viaBrokers === true)
 }

@@ -18,6 +18,9 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { isNode } from './guards.ts'
+import { notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /** The log directory that holds one of this broker's replicas, as in Kafka's AssignReplicasToDirs (KIP-858). */
 export const movedReplica = shape({
@@ -62,7 +65,11 @@ export type LeaderlessLog = Value<typeof leaderlessLog>
 
 const brokerList = shape({ brokerIds: list(nodeId) })
 
-export const brokerHeartbeat = {
+export const brokerHeartbeat = defineOperation({
+  service: 'Controller',
+  handledBy: 'active-controller',
+  method: 'Heartbeat',
+  stream: 'only',
   /**
    * A long poll. The broker sends the next heartbeat as soon as it has the previous response, or when its state
    * changes. The controller delays the response, so the open request proves liveness and its loss is detected
@@ -99,6 +106,8 @@ export const brokerHeartbeat = {
     /** The brokers that have not reached this one since it registered. Absent if there are none. */
     unreachedBy: optional(brokerList),
   }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type BrokerHeartbeatRequest = Value<typeof brokerHeartbeat.request>
 export type BrokerHeartbeatResponse = Value<typeof brokerHeartbeat.response>

@@ -15,12 +15,19 @@ import {
   type Value,
   integer,
 } from './shape.ts'
+import { readGroup } from './guards.ts'
+import { onGroup, succeeded, notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
+import { protocolCountMax } from './entry-limits.ts'
+import { reject } from './error-code.ts'
 
 /** An assignment strategy that a member supports, with the member's metadata for that strategy. */
 export const classicProtocol = shape({ name: text, metadata: bytes })
 export type ClassicProtocol = Value<typeof classicProtocol>
 
-export const joinGroup = {
+export const joinGroup = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   /** The coordinator responds when all members have joined or the rebalance timeout expires. */
   request: shape({
     groupId: text,
@@ -57,11 +64,22 @@ export const joinGroup = {
     /** All members in the leader's response, and empty in the followers' responses. */
     members: list(shape({ memberId: text, instanceId: optional(text), metadata: bytes })),
   }),
-}
+  permission: readGroup,
+  limit: ({ protocols }) =>
+    protocols.length <= protocolCountMax
+      ? undefined
+      : reject(
+          'INVALID_REQUEST',
+          `A member may offer at most ${protocolCountMax} protocols (assignors): offer fewer.`,
+        ),
+  audit: notAudited,
+})
 export type JoinGroupRequest = Value<typeof joinGroup.request>
 export type JoinGroupResponse = Value<typeof joinGroup.response>
 
-export const syncGroup = {
+export const syncGroup = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   /** The leader sends the assignments of all members. Followers send none and wait for theirs. */
   request: shape({
     groupId: text,
@@ -75,11 +93,15 @@ export const syncGroup = {
   }),
   /** The requesting member's assignment. */
   response: shape({ protocolType: text, protocol: text, assignment: bytes }),
-}
+  permission: readGroup,
+  audit: notAudited,
+})
 export type SyncGroupRequest = Value<typeof syncGroup.request>
 export type SyncGroupResponse = Value<typeof syncGroup.response>
 
-export const heartbeat = {
+export const heartbeat = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   /** Keeps the member's session alive. REBALANCE_IN_PROGRESS means that the member must rejoin. */
   request: shape({
     groupId: text,
@@ -88,11 +110,15 @@ export const heartbeat = {
     generation: integer,
   }),
   response: emptyMessage,
-}
+  permission: readGroup,
+  audit: notAudited,
+})
 export type HeartbeatRequest = Value<typeof heartbeat.request>
 export type HeartbeatResponse = Value<typeof heartbeat.response>
 
-export const leaveGroup = {
+export const leaveGroup = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   /** Removes members immediately. A static member may be identified by its instance ID alone. */
   request: shape({
     groupId: text,
@@ -102,6 +128,13 @@ export const leaveGroup = {
   response: shape({
     members: list(shape({ memberId: text, instanceId: optional(text), error: optional(error) })),
   }),
-}
+  permission: readGroup,
+  // An operator removes a static member by its instance ID, without a member ID.
+  audit: ({ request, response }) =>
+    succeeded(request.members, response.members)
+      .filter(({ memberId }) => memberId === '')
+      .map(({ instanceId = '' }) => onGroup('read', request.groupId, `${instanceId} removed`)),
+  acceptsAnyString: true,
+})
 export type LeaveGroupRequest = Value<typeof leaveGroup.request>
 export type LeaveGroupResponse = Value<typeof leaveGroup.response>

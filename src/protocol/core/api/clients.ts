@@ -1,5 +1,7 @@
 /** The operation that reports which clients cause a broker's load. `cluster/access/core/client-usage.ts` keeps the counts. */
 import { count, flag, list, shape, text, type Value } from './shape.ts'
+import { describesCluster } from './guards.ts'
+import { defineOperation } from './operation.ts'
 
 /** The client ID of the commands that an operator needs during an overload. They may connect at a connection limit. */
 export const diagnosticClientId = 'sluice-diagnostics'
@@ -40,12 +42,16 @@ const clientLoad = shape({
 })
 export type ClientLoad = Value<typeof clientLoad>
 
-export const describeClients = {
+export const describeClients = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isRead: true,
   request: shape({}),
   response: shape({
     clients: list(clientLoad),
     /** Connections that arrived beyond a connection limit in the last 30 s. */
     rejectedCount: count,
   }),
-}
+  permission: describesCluster,
+})
 export type BrokerClients = Value<typeof describeClients.response>

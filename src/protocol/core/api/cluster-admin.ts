@@ -21,6 +21,12 @@ import {
   type Value,
   enumOf,
 } from './shape.ts'
+import { type Permissions, altersCluster, createsOnCluster, splitAllowed } from './guards.ts'
+import { onTopic, onCluster, succeeded } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
+import { rejectRepeats, rejectCount } from './entry-limits.ts'
+import { type ItemError, type Rejection } from './error-code.ts'
+import { type RequestOperation, clusterName } from '../security/acl.ts'
 
 /** A topic to create. Omitted counts use the cluster's defaults. `assignments` cannot be combined with either count. */
 export const newTopic = shape({
@@ -39,7 +45,11 @@ export type NewTopic = Value<typeof newTopic>
  */
 const pausesAfterwards = kafkaOnly(trueOrAbsent)
 
-export const createTopics = {
+export const createTopics = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Each topic is created atomically. */
   request: shape({
     topics: list(newTopic),
@@ -61,11 +71,30 @@ export const createTopics = {
       }),
     ),
   }),
-}
+  permission: (access, request) => {
+    if (createsOnCluster(access) === undefined) return undefined
+    const split = splitAllowed(request.topics, topicsNeed(access, 'create'), deniedByName)
+    if (split === undefined) return undefined
+    const { allowed, merge } = split
+    return {
+      ...(allowed.length > 0 && { request: { ...request, topics: allowed } }),
+      complete: (response) => ({ topics: merge(response?.topics ?? []) }),
+    }
+  },
+  limit: ({ topics }) => rejectCount(topics.length, 'topics'),
+  audit: ({ request: { topics, validateOnly }, response }) =>
+    succeeded(validateOnly ? [] : topics, response.topics).map(({ name }) =>
+      onTopic('create', name),
+    ),
+  stringCheckedByHandler: 'name',
+})
 export type CreateTopicsRequest = Value<typeof createTopics.request>
 export type CreateTopicsResponse = Value<typeof createTopics.response>
 
-export const deleteTopics = {
+export const deleteTopics = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
   /** Deletes topics by name. */
   request: shape({
     names: list(text),
@@ -75,11 +104,36 @@ export const deleteTopics = {
   }),
   /** In request order. */
   response: shape({ topics: list(shape({ name: text, error: optional(error) })) }),
-}
+  permission: (access, request) => {
+    const authorize = topicsNeed(access, 'delete')
+    const split = splitAllowed(
+      request.names,
+      (name) => authorize({ name }),
+      (name, error) => deniedByName({ name }, error),
+    )
+    if (split === undefined) return undefined
+    const { allowed, merge } = split
+    return {
+      ...(allowed.length > 0 && { request: { ...request, names: allowed } }),
+      complete: (response) => ({ topics: merge(response?.topics ?? []) }),
+    }
+  },
+  audit: ({ request, response }) =>
+    succeeded(
+      request.names,
+      // A deletion that a broker has not confirmed in time is committed nevertheless.
+      response.topics.map((one) => (one.error?.code === 'REQUEST_TIMED_OUT' ? {} : one)),
+    ).map((name) => onTopic('delete', name)),
+  acceptsAnyString: true,
+})
 export type DeleteTopicsRequest = Value<typeof deleteTopics.request>
 export type DeleteTopicsResponse = Value<typeof deleteTopics.response>
 
-export const createPartitions = {
+export const createPartitions = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Raises a topic's partition count to `partitionCount`. */
   request: shape({
     topics: list(
@@ -96,7 +150,21 @@ export const createPartitions = {
     /** Guarantees that the change suspends, such as the order of a queue. */
     warnings: nonEmptyList(text),
   }),
-}
+  permission: (access, request) => {
+    const split = splitAllowed(request.topics, topicsNeed(access, 'alter'), deniedByName)
+    if (split === undefined) return undefined
+    const { allowed, merge } = split
+    return {
+      ...(allowed.length > 0 && { request: { ...request, topics: allowed } }),
+      complete: (response) => ({ ...response, topics: merge(response?.topics ?? []) }),
+    }
+  },
+  limit: ({ topics }) => rejectCount(topics.length, 'topics'),
+  audit: ({ request: { topics, validateOnly }, response }) =>
+    succeeded(validateOnly ? [] : topics, response.topics).map(({ name, partitionCount }) =>
+      onTopic('alter', name, `${partitionCount} partitions`),
+    ),
+})
 export type CreatePartitionsRequest = Value<typeof createPartitions.request>
 export type CreatePartitionsResponse = Value<typeof createPartitions.response>
 
@@ -120,7 +188,11 @@ export const configResource = shape({
  */
 export type ConfigResource = Value<typeof configResource>
 
-export const alterConfigs = {
+export const alterConfigs = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Sets each key to `value`, or deletes it if `value` is absent. The changes to one resource are atomic. */
   request: shape({
     resources: list(
@@ -144,7 +216,31 @@ export const alterConfigs = {
   }),
   /** In request order. */
   response: shape({ resources: list(shape({ resource: configResource, error: optional(error) })) }),
-}
+  permission: (access, request) => {
+    const authorize = configsNeed(access, 'alter-configs')
+    const split = splitAllowed(
+      request.resources,
+      ({ resource }) => authorize(resource),
+      ({ resource }, error) => ({ resource, error }),
+    )
+    if (split === undefined) return undefined
+    const { allowed, merge } = split
+    return {
+      ...(allowed.length > 0 && { request: { ...request, resources: allowed } }),
+      complete: (response) => ({ resources: merge(response?.resources ?? []) }),
+    }
+  },
+  limit: ({ resources }) => rejectCount(resources.length, 'resources'),
+  audit: ({ request: { resources, validateOnly }, response }) =>
+    succeeded(validateOnly ? [] : resources, response.resources).map(
+      ({ resource: { type, name }, changes }) => {
+        const keys = changes.map(({ key }) => key).join(', ')
+        return type === 'topic' || type === 'group'
+          ? { operation: 'alter-configs', resource: { type, name }, detail: keys }
+          : onCluster('alter-configs', `${type} ${name}: ${keys}`)
+      },
+    ),
+})
 export type AlterConfigsRequest = Value<typeof alterConfigs.request>
 export type AlterConfigsResponse = Value<typeof alterConfigs.response>
 
@@ -173,7 +269,10 @@ export const configEntry = shape({
 })
 export type ConfigEntry = Value<typeof configEntry>
 
-export const describeConfigs = {
+export const describeConfigs = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isRead: true,
   /** Requests the effective configuration of each resource. */
   request: shape({
     resources: list(configResource),
@@ -190,11 +289,38 @@ export const describeConfigs = {
       shape({ resource: configResource, error: optional(error), entries: list(configEntry) }),
     ),
   }),
-}
+  permission: (access, request) => {
+    const authorize = configsNeed(access, 'describe-configs')
+    const requestsQuotas = request.allClients === true || request.allQuotas === true
+    const quotaDenial = requestsQuotas ? authorize({ type: 'client', name: '' }) : undefined
+    if (quotaDenial !== undefined) return quotaDenial
+    const split = splitAllowed(request.resources, authorize, (resource, error) => ({
+      resource,
+      error,
+      entries: [],
+    }))
+    if (split === undefined) return undefined
+    const { allowed, merge } = split
+    const hasWork = allowed.length > 0 || requestsQuotas
+    return {
+      ...(hasWork && { request: { ...request, resources: allowed } }),
+      complete: (response) => ({ resources: merge(response?.resources ?? []) }),
+    }
+  },
+  // Groups and clients have settings even if they do not exist, so only topics are naturally limited by the cluster's
+  // contents.
+  limit: ({ resources }) =>
+    rejectCount(resources.filter(({ type }) => type !== 'topic').length, 'groups and clients') ??
+    rejectRepeats(resources, resourceKeyOf),
+})
 export type DescribeConfigsRequest = Value<typeof describeConfigs.request>
 export type DescribeConfigsResponse = Value<typeof describeConfigs.response>
 
-export const electLeaders = {
+export const electLeaders = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Transfers leadership to the preferred replica. Applies to all partitions if `partitions` is absent. */
   request: shape({
     partitions: optional(list(shape({ topic: text, partition }))),
@@ -209,6 +335,46 @@ export const electLeaders = {
   }),
   /** The partitions that were requested or whose leader changed. */
   response: shape({ partitions: list(shape({ topic: text, partition, error: optional(error) })) }),
-}
+  permission: altersCluster,
+  audit: ({ request: { isUnclean }, response }) =>
+    response.partitions.some(({ error }) => error === undefined)
+      ? [onCluster('alter', isUnclean ? 'unclean leader election' : 'leader election')]
+      : [],
+})
 export type ElectLeadersRequest = Value<typeof electLeaders.request>
 export type ElectLeadersResponse = Value<typeof electLeaders.response>
+
+interface NamedItem {
+  readonly name: string
+}
+
+function deniedByName(
+  { name }: NamedItem,
+  error: ItemError,
+): NamedItem & { readonly error: ItemError } {
+  return { name, error }
+}
+
+export function topicsNeed(
+  access: Permissions,
+  operation: RequestOperation,
+): (topic: NamedItem) => Rejection | undefined {
+  return ({ name }) => access.denial(operation, { type: 'topic', name })
+}
+
+/** Broker, client and cluster configs are authorized against the cluster resource. */
+export function configsNeed(
+  access: Permissions,
+  operation: RequestOperation,
+): (resource: ConfigResource) => Rejection | undefined {
+  return ({ type, name }) =>
+    type === 'topic' || type === 'group'
+      ? access.denial(operation, { type, name })
+      : access.denial(operation, { type: 'cluster', name: clusterName })
+}
+
+/** Omits the fields that the resource type ignores. */
+function resourceKeyOf({ type, name, clientId = '' }: ConfigResource): string {
+  if (type === 'cluster') return type
+  return JSON.stringify([type, name, type === 'user' ? clientId : ''])
+}

@@ -23,13 +23,29 @@ import {
   integer,
   enumOf,
 } from './shape.ts'
-import { describedStreamsMember, topologySpec } from './streams-tasks.ts'
+import { describedStreamsMember, topologySpec, topologyDenial } from './streams-tasks.ts'
+import {
+  type Permissions,
+  describeGroup,
+  deleteGroup,
+  splitAllowed,
+  mayDescribe,
+  subscribes,
+} from './guards.ts'
+import { onGroup, succeeded, notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
+import { idCountMax, rejectIds, rejectCount } from './entry-limits.ts'
+import { offsetsTopic } from './internal-topics.ts'
+import { clusterName } from '../security/acl.ts'
 
 /** Partitions of one topic. */
 export const topicPartitionList = shape({ topicId, partitions: list(partition) })
 export type TopicPartitionList = Value<typeof topicPartitionList>
 
-export const findCoordinator = {
+export const findCoordinator = defineOperation({
+  service: 'Groups',
+  handledBy: 'any-broker',
+  isRead: true,
   /** Looks up the coordinators of groups or transactional IDs. Any broker can respond. */
   request: shape({
     type: enumOf(['group', 'transaction']),
@@ -48,7 +64,21 @@ export const findCoordinator = {
       }),
     ),
   }),
-}
+  permission: (access, request) => {
+    const type = request.type === 'group' ? 'group' : 'transactional-id'
+    const split = splitAllowed(
+      request.keys,
+      (name) => access.denial('describe', { type, name }),
+      (key, error) => ({ key, error }),
+    )
+    if (split === undefined) return undefined
+    const { allowed, merge } = split
+    return {
+      ...(allowed.length > 0 && { request: { ...request, keys: allowed } }),
+      complete: (response) => ({ coordinators: merge(response?.coordinators ?? []) }),
+    }
+  },
+})
 export type FindCoordinatorRequest = Value<typeof findCoordinator.request>
 export type FindCoordinatorResponse = Value<typeof findCoordinator.response>
 
@@ -64,7 +94,9 @@ export const leavingEpoch = -1
  */
 export const staticLeavingEpoch = -2
 
-export const consumerGroupHeartbeat = {
+export const consumerGroupHeartbeat = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   /** Kafka's ConsumerGroupHeartbeat. */
   request: shape({
     ...memberHeartbeat.fields,
@@ -108,7 +140,9 @@ export const consumerGroupHeartbeat = {
      */
     repeatFor: optional(count),
   }),
-}
+  permission: subscribes,
+  audit: notAudited,
+})
 export type ConsumerGroupHeartbeatRequest = Value<typeof consumerGroupHeartbeat.request>
 export type ConsumerGroupHeartbeatResponse = Value<typeof consumerGroupHeartbeat.response>
 
@@ -157,7 +191,10 @@ export const listedGroup = shape({
 })
 export type ListedGroup = Value<typeof listedGroup>
 
-export const listGroups = {
+export const listGroups = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
+  isRead: true,
   /** Lists the groups of this coordinator. An absent filter matches every group. */
   request: shape({
     states: nonEmptyList(groupState),
@@ -174,7 +211,22 @@ export const listGroups = {
      */
     awaitedBrokers: nonEmptyList(nodeId),
   }),
-}
+  // A caller with Describe on the cluster sees every group.
+  permission: (access, request) => {
+    if (mayDescribe(access, 'cluster', clusterName)) return undefined
+    return {
+      request,
+      complete: (response) => ({
+        ...response,
+        groups: (response?.groups ?? []).filter(({ groupId }) =>
+          mayDescribe(access, 'group', groupId),
+        ),
+      }),
+    }
+  },
+  // A listing would silently omit the contents of a coordinator partition that is not hosted yet.
+  addresses: (_, partitionsOf) => partitionsOf(offsetsTopic),
+})
 export type ListGroupsRequest = Value<typeof listGroups.request>
 export type ListGroupsResponse = Value<typeof listGroups.response>
 
@@ -222,20 +274,84 @@ export const describedGroup = shape({
 })
 export type DescribedGroup = Value<typeof describedGroup>
 
-export const describeGroups = {
+export const describeGroups = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
+  isRead: true,
   /** All groups must belong to this coordinator. */
   request: shape({ groupIds: list(text) }),
   /** In request order. */
   response: shape({ groups: list(describedGroup) }),
-}
+  permission: (access, { groupIds }) => {
+    const split = splitAllowed(
+      groupIds,
+      (groupId) => describeGroup(access, { groupId }),
+      (groupId, error): DescribedGroup => ({ ...hiddenGroup, groupId, error }),
+    )
+    const allowed = split?.allowed ?? groupIds
+    return {
+      ...(allowed.length > 0 && { request: { groupIds: allowed } }),
+      complete: (response) => {
+        const groups = (response?.groups ?? []).map((group) => withoutHidden(access, group))
+        return { groups: split?.merge(groups) ?? groups }
+      },
+    }
+  },
+  limit: ({ groupIds }) => rejectIds(groupIds),
+})
 export type DescribeGroupsRequest = Value<typeof describeGroups.request>
 export type DescribeGroupsResponse = Value<typeof describeGroups.response>
 
-export const deleteGroups = {
+export const deleteGroups = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   /** Deletes groups and all their committed offsets. */
   request: shape({ groupIds: list(text) }),
   /** In request order. A group that has members fails with NON_EMPTY_GROUP. */
   response: shape({ groups: list(shape({ groupId: text, error: optional(error) })) }),
-}
+  permission: (access, { groupIds }) => {
+    const split = splitAllowed(
+      groupIds,
+      (groupId) => deleteGroup(access, { groupId }),
+      (groupId, error) => ({ groupId, error }),
+    )
+    if (split === undefined) return undefined
+    const { allowed, merge } = split
+    return {
+      ...(allowed.length > 0 && { request: { groupIds: allowed } }),
+      complete: (response) => ({ groups: merge(response?.groups ?? []) }),
+    }
+  },
+  limit: ({ groupIds }) => rejectCount(groupIds.length, 'IDs', idCountMax),
+  audit: ({ request, response }) =>
+    succeeded(request.groupIds, response.groups).map((name) => onGroup('delete', name)),
+  acceptsAnyString: true,
+})
 export type DeleteGroupsRequest = Value<typeof deleteGroups.request>
 export type DeleteGroupsResponse = Value<typeof deleteGroups.response>
+
+const hiddenGroup: Omit<DescribedGroup, 'groupId'> = {
+  type: 'classic',
+  state: 'Dead',
+  protocolType: '',
+  assignor: '',
+  members: [],
+  epoch: 0,
+  assignmentEpoch: 0,
+}
+
+/** As in Kafka, a group's members are hidden if any of them uses a topic that the caller may not describe. */
+function withoutHidden(access: Permissions, group: DescribedGroup): DescribedGroup {
+  if (group.type === 'classic') return group
+  const { topology, ...withoutTopology } = group
+  const hidden = group.members
+    .flatMap(({ topicNames, assignment, owned = assignment, target }) => [
+      ...topicNames.map((name) => access.denial('describe', { type: 'topic', name })),
+      ...[...owned, ...target].map(({ topicId }) => access.denialByTopicId('describe', topicId)),
+    ])
+    .concat(topologyDenial(access, topology))
+    .find((denial) => denial?.code === 'TOPIC_AUTHORIZATION_FAILED')
+  if (hidden === undefined) return group
+  const { code, message } = hidden
+  return { ...withoutTopology, error: { code, message }, members: [] }
+}

@@ -13,6 +13,9 @@ import {
   trueOrAbsent,
   type Value,
 } from './shape.ts'
+import { needsTopics, zeroOffset } from './guards.ts'
+import { onTopic, succeeded } from './audited-change.ts'
+import { defineOperation, listedPartitions } from './operation.ts'
 
 /** Deletes either all records below an offset, or all committed records (Kafka's offset -1). */
 export const deletionBound = either(offset, literal('high-watermark'))
@@ -32,7 +35,9 @@ export const deletedRecords = shape({
 })
 export type DeletedRecords = Value<typeof deletedRecords>
 
-export const deleteRecords = {
+export const deleteRecords = defineOperation({
+  service: 'Log',
+  handledBy: 'partition-leader',
   request: shape({
     partitions: list(
       shape({
@@ -51,6 +56,16 @@ export const deleteRecords = {
   }),
   /** One result per partition, in request order. */
   response: shape({ partitions: list(deletedRecords) }),
-}
+  permission: needsTopics<DeletedRecords>('delete', (topicPartition, error) => ({
+    ...topicPartition,
+    error,
+    lowWatermark: zeroOffset,
+  })),
+  addresses: listedPartitions,
+  audit: ({ request, response, nameOf }) =>
+    succeeded(request.partitions, response.partitions).map(({ topicId, partition, before }) =>
+      onTopic('delete', nameOf(topicId) ?? topicId, `partition ${partition} before ${before}`),
+    ),
+})
 export type DeleteRecordsRequest = Value<typeof deleteRecords.request>
 export type DeleteRecordsResponse = Value<typeof deleteRecords.response>

@@ -21,6 +21,9 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { altersCluster, isNode } from './guards.ts'
+import { onCluster, notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /** From the best replica to the worst. A slow link may be a cut one, and a full disk may still replicate. */
 const causesBySeverity = [
@@ -109,7 +112,11 @@ const replicationProgress = shape({
 })
 export type ReplicationProgress = Value<typeof replicationProgress>
 
-export const probeBroker = {
+export const probeBroker = defineOperation({
+  service: 'Replication',
+  handledBy: 'any-broker',
+  isRead: true,
+  stream: 'also',
   request: shape({
     /** The sender. */
     brokerId: nodeId,
@@ -131,7 +138,8 @@ export const probeBroker = {
     /** Of the requested partitions that the receiver leads. */
     progress: nonEmptyList(replicationProgress),
   }),
-}
+  permission: isNode,
+})
 export type ProbeBrokerRequest = Value<typeof probeBroker.request>
 export type ProbeBrokerResponse = Value<typeof probeBroker.response>
 
@@ -154,7 +162,10 @@ export type DiskSample = Value<typeof diskSample>
 const controllerTime = shape({ epoch, ms: count })
 export type ControllerTime = Value<typeof controllerTime>
 
-export const reportHealth = {
+export const reportHealth = defineOperation({
+  service: 'Controller',
+  handledBy: 'active-controller',
+  stream: 'also',
   /** A broker's measurements since its previous report. Unlike a heartbeat, it does not renew the session. */
   request: shape({
     brokerId: nodeId,
@@ -188,11 +199,17 @@ export const reportHealth = {
     /** Of all brokers that are demoted for a full or hung disk, so that leaders rank replicas as the controller does. */
     intactDirectoryIds: nonEmptyList(directoryId),
   }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type HealthReport = Value<typeof reportHealth.request>
 export type ReportHealthResponse = Value<typeof reportHealth.response>
 
-export const demoteBroker = {
+export const demoteBroker = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** The first broker of a host stands for all of its brokers. */
   request: shape({
     brokerId: nodeId,
@@ -200,6 +217,10 @@ export const demoteBroker = {
     isDemoted: flag,
   }),
   response: shape({ brokerIds: list(nodeId) }),
-}
+  permission: altersCluster,
+  audit: ({ request: { brokerId, isDemoted } }) => [
+    onCluster('alter', `broker ${brokerId} ${isDemoted ? 'demoted' : 'reinstated'}`),
+  ],
+})
 export type DemoteBrokerRequest = Value<typeof demoteBroker.request>
 export type DemoteBrokerResponse = Value<typeof demoteBroker.response>

@@ -13,6 +13,9 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { needsTopics } from './guards.ts'
+import { defineOperation, listedPartitions } from './operation.ts'
+import { rejectRepeats, partitionKeyOf } from './entry-limits.ts'
 
 export const activeProducer = shape({
   producerId,
@@ -36,11 +39,21 @@ export const describedProducers = shape({
 })
 export type DescribedProducers = Value<typeof describedProducers>
 
-export const describeProducers = {
+export const describeProducers = defineOperation({
+  service: 'Log',
+  handledBy: 'partition-leader',
+  isRead: true,
   /** The receiving broker must have a replica of each partition. */
   request: shape({ partitions: list(shape({ topicId, partition })) }),
   /** One result per partition, in request order. */
   response: shape({ partitions: list(describedProducers) }),
-}
+  permission: needsTopics<DescribedProducers>('read', (topicPartition, error) => ({
+    ...topicPartition,
+    error,
+    producers: [],
+  })),
+  limit: ({ partitions }) => rejectRepeats(partitions, partitionKeyOf),
+  addresses: listedPartitions,
+})
 export type DescribeProducersRequest = Value<typeof describeProducers.request>
 export type DescribeProducersResponse = Value<typeof describeProducers.response>

@@ -1,6 +1,6 @@
 /** DescribeResources: one consistent view of the topics and stored configs, from the active controller. */
 import { scramMechanisms } from '../security/scram.ts'
-import { configResource } from './cluster-admin.ts'
+import { configResource, type ConfigResource, topicsNeed, configsNeed } from './cluster-admin.ts'
 import {
   copiedBytes,
   count,
@@ -14,10 +14,16 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { needsCluster, requireResponse } from './guards.ts'
+import { defineOperation } from './operation.ts'
 
 const mechanism = enumOf(scramMechanisms)
 
-export const describeResources = {
+export const describeResources = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isRead: true,
   /** Each check compares a key with a user's credential. An empty key only obtains the salt. */
   request: shape({ checks: list(shape({ name: text, mechanism, storedKey: copiedBytes })) }),
   response: shape({
@@ -45,6 +51,25 @@ export const describeResources = {
     /** Absent if ACLs do not restrict the caller. `host` is empty while no ACL names a host. */
     caller: optional(shape({ principal: text, host: text })),
   }),
-}
+  // Checking a credential confirms a password, so it needs the permission that could also replace the password.
+  permission: (access, request) => {
+    const denial =
+      needsCluster('describe-configs')(access) ??
+      (request.checks.length > 0 ? needsCluster('alter')(access) : undefined)
+    if (denial !== undefined) return denial
+    const isVisible = (resource: ConfigResource): boolean =>
+      configsNeed(access, 'describe-configs')(resource) === undefined &&
+      (resource.type !== 'topic' || topicsNeed(access, 'describe')(resource) === undefined)
+    return {
+      request,
+      complete: (response) => {
+        const all = requireResponse(response)
+        const topics = all.topics.filter(({ name }) => isVisible({ type: 'topic', name }))
+        const configs = all.configs.filter(({ resource }) => isVisible(resource))
+        return { ...all, topics, configs, caller: access.caller }
+      },
+    }
+  },
+})
 export type DescribeResourcesRequest = Value<typeof describeResources.request>
 export type DescribeResourcesResponse = Value<typeof describeResources.response>

@@ -3,7 +3,7 @@
  * rejected or its outcome is unknown, and whether a retry may succeed. The comment on a code becomes its entry in the
  * error reference (`scripts/docs/errors.ts`).
  */
-import { forSchemaErrors } from '../../../features/schemas/core/api/schema-errors.ts'
+import { forSchemaErrors } from './schema-errors.ts'
 
 interface CodeInfo {
   readonly outcome: 'refused' | 'unknown'

@@ -4,6 +4,8 @@
  * coordinator, which keeps in memory what its log does not record.
  */
 import { list, optional, shape, text, type Value, integer, enumOf } from './shape.ts'
+import { defineOperation } from './operation.ts'
+import { clusterName } from '../security/acl.ts'
 
 /** The resource types that have a history. */
 const explainedTypes = ['topic', 'broker', 'controller', 'group', 'transaction'] as const
@@ -18,7 +20,10 @@ export const pastEvent = shape({
 })
 export type PastEvent = Value<typeof pastEvent>
 
-export const explain = {
+export const explain = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isRead: true,
   request: shape({
     /** The kind of subject that `name` identifies. */
     type: enumOf(explainedTypes),
@@ -30,7 +35,16 @@ export const explain = {
    * metadata log.
    */
   response: shape({ events: list(pastEvent) }),
-}
+  // Reading the history of a resource requires Describe on that resource.
+  permission: (access, { type, name }) => {
+    if (type === 'topic' || type === 'group') return access.denial('describe', { type, name })
+    const resource =
+      type === 'transaction'
+        ? ({ type: 'transactional-id', name } as const)
+        : ({ type: 'cluster', name: clusterName } as const)
+    return access.denial('describe', resource)
+  },
+})
 /**
  * The topic, broker or other subject whose history is requested.
  *

@@ -10,6 +10,10 @@ import {
   type Value,
   integer,
 } from './shape.ts'
+import { allowAll, altersCluster } from './guards.ts'
+import { onCluster } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
+import { rejectCount } from './entry-limits.ts'
 
 /** A feature's finalized level, and the range of levels that every broker supports. */
 export const featureDescription = shape({
@@ -22,7 +26,10 @@ export const featureDescription = shape({
 })
 export type FeatureDescription = Value<typeof featureDescription>
 
-export const describeFeatures = {
+export const describeFeatures = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isRead: true,
   request: emptyMessage,
   /** The features in the responding broker's metadata image. */
   response: shape({
@@ -30,10 +37,15 @@ export const describeFeatures = {
     metadataOffset: offset,
     features: list(featureDescription),
   }),
-}
+  permission: allowAll,
+})
 export type DescribeFeaturesResponse = Value<typeof describeFeatures.response>
 
-export const updateFeatures = {
+export const updateFeatures = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Sets feature levels atomically: if one update is rejected, none is applied. */
   request: shape({
     updates: list(
@@ -51,7 +63,11 @@ export const updateFeatures = {
     /** Number of features whose level changed. */
     changedCount: count,
   }),
-}
+  permission: altersCluster,
+  limit: ({ updates }) => rejectCount(updates.length, 'updates'),
+  audit: ({ request: { updates, validateOnly } }) =>
+    (validateOnly ? [] : updates).map(({ name, level }) => onCluster('alter', `${name}=${level}`)),
+})
 export type UpdateFeaturesRequest = Value<typeof updateFeatures.request>
 export type UpdateFeaturesResponse = Value<typeof updateFeatures.response>
 

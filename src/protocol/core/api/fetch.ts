@@ -22,6 +22,8 @@ import {
   type Value,
   enumOf,
 } from './shape.ts'
+import { needsTopics, zeroOffset } from './guards.ts'
+import { defineOperation, listedPartitions } from './operation.ts'
 
 /** `committed` reads up to the last stable offset, and `uncommitted` up to the high watermark. */
 export const isolation = enumOf(['committed', 'uncommitted'])
@@ -72,7 +74,12 @@ export const partitionFetched = shape({
 })
 export type PartitionFetched = Value<typeof partitionFetched>
 
-export const fetch = {
+export const fetch = defineOperation({
+  service: 'Log',
+  handledBy: 'partition-leader',
+  isRead: true,
+  stream: 'only',
+  carriesRecords: true,
   /** A long poll. The broker responds when `bytesMin` bytes are available, or after `waitMsMax`. */
   request: shape({
     waitMsMax: count,
@@ -96,6 +103,25 @@ export const fetch = {
    * limit.
    */
   response: shape({ partitions: list(partitionFetched) }),
-}
+  permission: needsTopics<PartitionFetched>('read', (topicPartition, error) => ({
+    ...topicPartition,
+    error,
+    highWatermark: zeroOffset,
+    lastStableOffset: zeroOffset,
+    logStartOffset: zeroOffset,
+    records: [],
+  })),
+  addresses: listedPartitions,
+  readBytes: fetchedBytes,
+})
 export type FetchRequest = Value<typeof fetch.request>
 export type FetchResponse = Value<typeof fetch.response>
+
+/** The size of the records in a response. */
+export function fetchedBytes(response: {
+  readonly partitions: readonly Pick<PartitionFetched, 'records'>[]
+}): number {
+  let bytes = 0
+  for (const { records } of response.partitions) for (const slice of records) bytes += slice.length
+  return bytes
+}

@@ -22,6 +22,18 @@ import {
   integer,
 } from './shape.ts'
 import { followsCoordinator, transactionIdentity } from './transactions.ts'
+import {
+  readGroup,
+  describeGroup,
+  deleteGroup,
+  needsTransaction,
+  needsTopics,
+  readTopics,
+  mayDescribeTopicId,
+} from './guards.ts'
+import { succeeded, onOffsets } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
+import { rejectRepeats, partitionKeyOf } from './entry-limits.ts'
 
 /**
  * Identifies the member that commits or fetches offsets. A non-member omits it, and may commit only while the group is
@@ -47,7 +59,9 @@ export const committedOffset = shape({
 })
 export type CommittedOffset = Value<typeof committedOffset>
 
-export const commitOffsets = {
+export const commitOffsets = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   /** The coordinator responds once the offsets are durable. */
   request: shape({
     groupId: text,
@@ -90,7 +104,22 @@ export const commitOffsets = {
   }),
   /** In request order. */
   response: shape({ partitions: list(shape({ topicId, partition, error: optional(error) })) }),
-}
+  permission: (access, request) => {
+    const { transaction } = request
+    const denial =
+      readGroup(access, request) ?? (transaction && needsTransaction(access, transaction))
+    return denial ?? readTopics(access, request)
+  },
+  // An offset reset is a commit by a non-member. Kafka consumers with manually assigned partitions send the same
+  // request.
+  audit: (completed) => {
+    const { member, transaction, partitions } = completed.request
+    if (member !== undefined || transaction !== undefined) return []
+    return onOffsets('read', succeeded(partitions, completed.response.partitions), completed)
+  },
+  stringCheckedByHandler: 'metadata',
+  requestQuota: 'offset_commits_rate',
+})
 export type CommitOffsetsRequest = Value<typeof commitOffsets.request>
 export type CommitOffsetsResponse = Value<typeof commitOffsets.response>
 
@@ -106,7 +135,15 @@ export const fetchedOffset = shape({
 })
 export type FetchedOffset = Value<typeof fetchedOffset>
 
-export const fetchOffsets = {
+const describeTopics = needsTopics<FetchedOffset>('describe', (topicPartition, error) => ({
+  ...topicPartition,
+  error,
+}))
+
+export const fetchOffsets = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
+  isRead: true,
   /** Fetches the offsets of the given partitions, or all committed offsets of the group. */
   request: shape({
     groupId: text,
@@ -122,11 +159,29 @@ export const fetchOffsets = {
   }),
   /** In request order, or sorted by topic and partition for `all`. */
   response: shape({ partitions: list(fetchedOffset) }),
-}
+  permission: (access, request) => {
+    const denial = describeGroup(access, request)
+    if (denial !== undefined) return denial
+    const { partitions } = request
+    if (partitions !== 'all') return describeTopics(access, { ...request, partitions })
+    return {
+      request,
+      complete: (response) => ({
+        partitions: (response?.partitions ?? []).filter(({ topicId }) =>
+          mayDescribeTopicId(access, topicId),
+        ),
+      }),
+    }
+  },
+  limit: ({ partitions }) =>
+    partitions === 'all' ? undefined : rejectRepeats(partitions, partitionKeyOf),
+})
 export type FetchOffsetsRequest = Value<typeof fetchOffsets.request>
 export type FetchOffsetsResponse = Value<typeof fetchOffsets.response>
 
-export const deleteOffsets = {
+export const deleteOffsets = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   /** Deletes the offsets of topics that no member subscribes to. */
   request: shape({
     groupId: text,
@@ -136,6 +191,20 @@ export const deleteOffsets = {
   }),
   /** In request order. A topic that a member subscribes to fails with GROUP_SUBSCRIBED_TO_TOPIC. */
   response: shape({ partitions: list(shape({ topicId, partition, error: optional(error) })) }),
-}
+  permission: (access, request) => {
+    const denial = deleteGroup(access, request)
+    if (denial !== undefined) return denial
+    const part = readTopics(access, request)
+    // An error of the group takes precedence, so the request is handled even if no partition is left.
+    return part && { request: { ...request, partitions: [] }, ...part }
+  },
+  audit: (completed) =>
+    onOffsets(
+      'delete',
+      succeeded(completed.request.partitions, completed.response.partitions),
+      completed,
+    ),
+  acceptsAnyString: true,
+})
 export type DeleteOffsetsRequest = Value<typeof deleteOffsets.request>
 export type DeleteOffsetsResponse = Value<typeof deleteOffsets.response>

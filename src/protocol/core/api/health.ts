@@ -3,6 +3,8 @@
  * operation that reports them. `cluster/health/core` decides the conditions.
  */
 import { count, flag, list, optional, shape, text, type Value } from './shape.ts'
+import { needsCluster, mayDescribe, requireResponse } from './guards.ts'
+import { defineOperation } from './operation.ts'
 
 /**
  * Every duty, by the name of its `sluice doctor` check, with every way in which it can fail. A test provokes each one,
@@ -93,7 +95,10 @@ const handshakeProblem = shape({
  */
 export type HandshakeProblem = Value<typeof handshakeProblem>
 
-export const describeHealth = {
+export const describeHealth = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isRead: true,
   /** Describes the receiving broker from its own state. It sends no request to the object store or a mirror's source. */
   request: shape({}),
   response: shape({
@@ -122,7 +127,30 @@ export const describeHealth = {
       }),
     ),
   }),
-}
+  // The caller learns of every problem, but not of the names or causes that concern topics that it may not describe.
+  permission: (access, request) => {
+    const redacted = ({ topics, detail, ...problem }: HealthProblem): HealthProblem => {
+      const visible = topics.filter((name) => mayDescribe(access, 'topic', name))
+      const showsDetail = detail !== undefined && visible.length === topics.length
+      return { ...problem, topics: visible, ...(showsDetail && { detail }) }
+    }
+    return (
+      needsCluster('describe')(access) ?? {
+        request,
+        complete: (response) => {
+          const { duties, ...rest } = requireResponse(response)
+          return {
+            ...rest,
+            duties: duties.map(({ duty, problems }) => ({
+              duty,
+              problems: problems.map(redacted),
+            })),
+          }
+        },
+      }
+    )
+  },
+})
 /**
  * The state of a broker's background duties.
  *

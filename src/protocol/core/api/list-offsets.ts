@@ -16,6 +16,8 @@ import {
   type Value,
   integer,
 } from './shape.ts'
+import { needsTopics, zeroOffset, zeroEpoch } from './guards.ts'
+import { defineOperation, listedPartitions } from './operation.ts'
 
 /**
  * Which offset to look up, like Kafka's `OffsetSpec`:
@@ -56,7 +58,10 @@ export const listedOffset = shape({
 })
 export type ListedOffset = Value<typeof listedOffset>
 
-export const listOffsets = {
+export const listOffsets = defineOperation({
+  service: 'Log',
+  handledBy: 'partition-leader',
+  isRead: true,
   /** One query per partition. */
   request: shape({
     /** With `committed`, `latest` is the last stable offset. By default it is the high watermark. */
@@ -79,6 +84,13 @@ export const listOffsets = {
   }),
   /** One result per query, in request order. */
   response: shape({ partitions: list(listedOffset) }),
-}
+  permission: needsTopics<ListedOffset>('describe', (topicPartition, error) => ({
+    ...topicPartition,
+    error,
+    leaderEpoch: zeroEpoch,
+    highWatermark: zeroOffset,
+  })),
+  addresses: listedPartitions,
+})
 export type ListOffsetsRequest = Value<typeof listOffsets.request>
 export type ListOffsetsResponse = Value<typeof listOffsets.response>

@@ -18,6 +18,9 @@ import {
   integer,
   enumOf,
 } from './shape.ts'
+import { describesCluster, altersCluster } from './guards.ts'
+import { onCluster, succeeded } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /** One log in a directory. */
 export const describedLog = shape({
@@ -89,16 +92,23 @@ export const describedLogDir = shape({
 })
 export type DescribedLogDir = Value<typeof describedLogDir>
 
-export const describeLogDirs = {
+export const describeLogDirs = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isRead: true,
   /** Describes the receiving broker's directories. Includes all topics if `topics` is absent. */
   request: shape({ topics: optional(list(text)) }),
   /** In the order of `log.dirs`, except that directories that could not be opened come last. */
   response: shape({ directories: list(describedLogDir) }),
-}
+  permission: describesCluster,
+})
 export type DescribeLogDirsRequest = Value<typeof describeLogDirs.request>
 export type DescribeLogDirsResponse = Value<typeof describeLogDirs.response>
 
-export const alterReplicaLogDirs = {
+export const alterReplicaLogDirs = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isIdempotent: true,
   /**
    * Moves replicas to other directories of the receiving broker, by copying them in the background. Naming a replica's
    * current directory cancels its move.
@@ -106,14 +116,25 @@ export const alterReplicaLogDirs = {
   request: shape({ moves: list(shape({ topic: text, partition, path: text })) }),
   /** In request order. No error means that the move was accepted, not that it has completed. */
   response: shape({ moves: list(shape({ topic: text, partition, error: optional(error) })) }),
-}
+  permission: altersCluster,
+  audit: ({ request, response }) =>
+    succeeded(request.moves, response.moves).map(({ topic, partition, path }) =>
+      onCluster('alter', `${topic}-${partition} to ${path}`),
+    ),
+})
 export type AlterReplicaLogDirsRequest = Value<typeof alterReplicaLogDirs.request>
 export type AlterReplicaLogDirsResponse = Value<typeof alterReplicaLogDirs.response>
 
-export const eraseDeletedRecords = {
+export const eraseDeletedRecords = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isIdempotent: true,
   /** Starts an erasure pass on the receiving broker. With the ticket of an earlier response, reports on that pass. */
   request: shape({ ticket: optional(text) }),
   /** `problems` says why deleted records may remain after the pass. */
   response: shape({ ticket: text, isDone: flag, problems: list(text) }),
-}
+  permission: altersCluster,
+  audit: ({ request, response }) =>
+    request.ticket === response.ticket ? [] : [onCluster('alter', 'erasure of deleted records')],
+})
 export type EraseDeletedRecordsResponse = Value<typeof eraseDeletedRecords.response>

@@ -22,6 +22,9 @@ import {
   type Value,
 } from './shape.ts'
 import { demotion } from './demotion.ts'
+import { splitAllowed, requireResponse } from './guards.ts'
+import { defineOperation } from './operation.ts'
+import { type Rejection, reject } from './error-code.ts'
 
 /** A registered broker. */
 export const brokerDescription = shape({
@@ -83,7 +86,11 @@ export const topicDescription = shape({
 })
 export type TopicDescription = Value<typeof topicDescription>
 
-export const metadata = {
+export const metadata = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isRead: true,
+  method: 'DescribeMetadata',
   /** Which topics to describe: all, none, or some by name. */
   request: shape({
     topics: either(literal('all'), literal('none'), list(text)),
@@ -102,6 +109,48 @@ export const metadata = {
     /** The requested topics. */
     topics: list(topicDescription),
   }),
-}
+  // Topics that the caller may not describe are omitted from a list of all topics, and get an error if requested by name.
+  permission: (access, request) => {
+    const { topics } = request
+    if (topics === 'none') return undefined
+    if (topics === 'all') {
+      return {
+        request,
+        complete: (response) => ({
+          ...requireResponse(response),
+          topics: requireResponse(response).topics.filter(
+            ({ id }) => id !== undefined && access.denialByTopicId('describe', id) === undefined,
+          ),
+        }),
+      }
+    }
+    const hidden = (name: string): Rejection | undefined =>
+      access.denial('describe', { type: 'topic', name })
+    // A request auto-creates either all of its missing topics or none. If the caller may create some of them, the others
+    // are removed from the request and get their error here.
+    const createsSome =
+      request.createsNothing !== true &&
+      topics.some((name) => access.mayCreate(name) && hidden(name) === undefined)
+    const notCreatable = (name: string): Rejection | undefined =>
+      createsSome && access.denialToCreate(name) !== undefined
+        ? reject('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+        : undefined
+    const split = splitAllowed(
+      topics,
+      (name) => hidden(name) ?? notCreatable(name),
+      (name, error) => ({ name, error, partitions: [] }),
+    )
+    const allowed = split?.allowed ?? topics
+    const createsNothing = allowed.some((name) => access.denialToCreate(name) !== undefined)
+    return {
+      request: { ...request, topics: allowed, ...(createsNothing && { createsNothing }) },
+      complete: (response) => {
+        const described = requireResponse(response)
+        return { ...described, topics: split?.merge(described.topics) ?? described.topics }
+      },
+    }
+  },
+  createsTopics: true,
+})
 export type MetadataRequest = Value<typeof metadata.request>
 export type MetadataResponse = Value<typeof metadata.response>

@@ -13,6 +13,8 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { needsTopics } from './guards.ts'
+import { defineOperation, listedPartitions } from './operation.ts'
 
 /** The result for one partition. */
 export const leaderEpochEnd = shape({
@@ -26,7 +28,10 @@ export const leaderEpochEnd = shape({
 })
 export type LeaderEpochEnd = Value<typeof leaderEpochEnd>
 
-export const offsetForLeaderEpoch = {
+export const offsetForLeaderEpoch = defineOperation({
+  service: 'Log',
+  handledBy: 'partition-leader',
+  isRead: true,
   /** One epoch per partition. */
   request: shape({
     partitions: list(
@@ -41,6 +46,11 @@ export const offsetForLeaderEpoch = {
   }),
   /** One result per partition, in request order. */
   response: shape({ partitions: list(leaderEpochEnd) }),
-}
+  permission: needsTopics<LeaderEpochEnd>('describe', (topicPartition, error) => ({
+    ...topicPartition,
+    error,
+  })),
+  addresses: listedPartitions,
+})
 export type OffsetForLeaderEpochRequest = Value<typeof offsetForLeaderEpoch.request>
 export type OffsetForLeaderEpochResponse = Value<typeof offsetForLeaderEpoch.response>

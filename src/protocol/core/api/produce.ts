@@ -19,6 +19,9 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { needsTransaction, needsTopics, zeroOffset } from './guards.ts'
+import { notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /**
  * 0 responds immediately, 1 once the records are durable on the leader, and `all` once they are on every member of the
@@ -64,7 +67,18 @@ export const partitionProduced = shape({
 })
 export type PartitionProduced = Value<typeof partitionProduced>
 
-export const produce = {
+const produceTopics = needsTopics<PartitionProduced>('write', (topicPartition, error) => ({
+  ...topicPartition,
+  error,
+  baseOffset: zeroOffset,
+  logStartOffset: zeroOffset,
+}))
+
+export const produce = defineOperation({
+  service: 'Log',
+  handledBy: 'partition-leader',
+  stream: 'only',
+  carriesRecords: true,
   /** A partition may appear more than once; its entries are appended in order. */
   request: shape({
     acks,
@@ -79,6 +93,23 @@ export const produce = {
   }),
   /** One result per entry, in request order. */
   response: shape({ partitions: list(partitionProduced) }),
-}
+  permission: (access, request) => {
+    const { transactionalId } = request
+    const denial =
+      transactionalId === undefined ? undefined : needsTransaction(access, { transactionalId })
+    return denial ?? produceTopics(access, request)
+  },
+  // Appends must keep their order, so the handler waits for the log itself.
+  addresses: undefined,
+  audit: notAudited,
+  writtenBytes: producedBytes,
+})
 export type ProduceRequest = Value<typeof produce.request>
 export type ProduceResponse = Value<typeof produce.response>
+
+/** The size of the records in a request. */
+export function producedBytes(request: {
+  readonly partitions: readonly PartitionProduce[]
+}): number {
+  return request.partitions.reduce((sum, { records }) => sum + records.length, 0)
+}

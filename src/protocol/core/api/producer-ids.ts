@@ -14,6 +14,10 @@ import {
   trueOrAbsent,
   type Value,
 } from './shape.ts'
+import { isNode, needsTransaction } from './guards.ts'
+import { notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
+import { clusterName } from '../security/acl.ts'
 
 /** The producer ID and epoch that record batches carry. */
 export const producerIdentity = shape({
@@ -32,7 +36,9 @@ export const producerEpochMax = 32_767
  */
 export const transactionalProducerIdMin = 1e12
 
-export const initProducerId = {
+export const initProducerId = defineOperation({
+  service: 'Log',
+  handledBy: 'any-broker',
   request: shape({
     /** Makes the producer transactional, and fences any previous producer with this ID. */
     transactionalId: optional(text),
@@ -58,16 +64,28 @@ export const initProducerId = {
     /** The request's `current` had expired, so a newer instance may have had the transactional ID meanwhile. */
     hadExpired: optional(trueOrAbsent),
   }),
-}
+  // A caller that may write to at least one topic may use an idempotent producer.
+  permission: (access, { transactionalId }) => {
+    if (transactionalId !== undefined) return needsTransaction(access, { transactionalId })
+    if (access.mayOnAny('write', 'topic')) return undefined
+    return access.denial('idempotent-write', { type: 'cluster', name: clusterName })
+  },
+  audit: notAudited,
+  requestQuota: 'producer_ids_rate',
+})
 export type InitProducerIdRequest = Value<typeof initProducerId.request>
 export type InitProducerIdResponse = Value<typeof initProducerId.response>
 
-export const allocateProducerIds = {
+export const allocateProducerIds = defineOperation({
+  service: 'Controller',
+  handledBy: 'active-controller',
   /** A broker requests a block of IDs for its exclusive use. */
   request: shape({ brokerId: nodeId, brokerEpoch }),
   /** A block of consecutive IDs that starts at `firstProducerId`. */
   response: shape({ firstProducerId: producerId, producerIdCount: count }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type AllocateProducerIdsRequest = Value<typeof allocateProducerIds.request>
 export type AllocateProducerIdsResponse = Value<typeof allocateProducerIds.response>
 

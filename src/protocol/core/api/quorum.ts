@@ -25,6 +25,9 @@ import {
   text,
   type Value,
 } from './shape.ts'
+import { describesCluster, altersCluster, isNode } from './guards.ts'
+import { onCluster, notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /** Identifies a voter. A node with a wiped disk has a new directory ID, and is therefore a different voter. */
 export const replicaKey = shape({ nodeId, directoryId })
@@ -49,7 +52,9 @@ const generations = nonEmptyList(voterGeneration)
 const unconfirmedElection = shape({ epoch, lastEpoch: epoch, lastOffset: offset })
 export type UnconfirmedElection = Value<typeof unconfirmedElection>
 
-export const vote = {
+export const vote = defineOperation({
+  service: 'Quorum',
+  handledBy: 'voter',
   /** Requests a vote or pre-vote from one voter. */
   request: shape({
     clusterId,
@@ -71,11 +76,15 @@ export const vote = {
     /** The voter has lost entries that it acknowledged, and votes for no candidate. */
     abstains: optional(trueOrAbsent),
   }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type VoteRequest = Value<typeof vote.request>
 export type VoteResponse = Value<typeof vote.response>
 
-export const beginQuorumEpoch = {
+export const beginQuorumEpoch = defineOperation({
+  service: 'Quorum',
+  handledBy: 'voter',
   /** A new leader announces itself to a voter. */
   request: shape({
     clusterId,
@@ -85,11 +94,15 @@ export const beginQuorumEpoch = {
     leaderEndpoint: optional(endpoint),
   }),
   response: shape({ error: optional(errorCode), leader: quorumLeader }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type BeginQuorumEpochRequest = Value<typeof beginQuorumEpoch.request>
 export type BeginQuorumEpochResponse = Value<typeof beginQuorumEpoch.response>
 
-export const endQuorumEpoch = {
+export const endQuorumEpoch = defineOperation({
+  service: 'Quorum',
+  handledBy: 'voter',
   /** A leader resigns and names its preferred successors. */
   request: shape({
     clusterId,
@@ -99,7 +112,9 @@ export const endQuorumEpoch = {
     preferredSuccessors: list(replicaKey),
   }),
   response: shape({ error: optional(errorCode), leader: quorumLeader }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type EndQuorumEpochRequest = Value<typeof endQuorumEpoch.request>
 export type EndQuorumEpochResponse = Value<typeof endQuorumEpoch.response>
 
@@ -120,7 +135,11 @@ export interface VoterReport {
   readonly seekers: readonly LeaderSeeker[]
 }
 
-export const quorumFetch = {
+export const quorumFetch = defineOperation({
+  service: 'Quorum',
+  handledBy: 'voter',
+  method: 'Fetch',
+  stream: 'only',
   /**
    * A voter or observer fetches from the leader. The fetch offset acknowledges that all records below it are fsynced.
    */
@@ -163,11 +182,16 @@ export const quorumFetch = {
     /** Absent with an error. */
     clock: optional(clockResponse),
   }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type QuorumFetchRequest = Value<typeof quorumFetch.request>
 export type QuorumFetchResponse = Value<typeof quorumFetch.response>
 
-export const fetchSnapshot = {
+export const fetchSnapshot = defineOperation({
+  service: 'Quorum',
+  handledBy: 'voter',
+  isRead: true,
   /** A replica fetches one chunk of a snapshot. */
   request: shape({
     clusterId,
@@ -186,14 +210,19 @@ export const fetchSnapshot = {
     /** The chunk that starts at the requested position. */
     bytes,
   }),
-}
+  permission: isNode,
+})
 export type FetchSnapshotRequest = Value<typeof fetchSnapshot.request>
 export type FetchSnapshotResponse = Value<typeof fetchSnapshot.response>
 
 /** The voter set after the change has committed. */
 const votersChanged = shape({ voters: list(replicaKey) })
 
-export const addVoter = {
+export const addVoter = defineOperation({
+  service: 'Quorum',
+  handledBy: 'quorum-leader',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Promotes a controller that replicates the metadata log as an observer to a voter (KIP-853). */
   request: shape({
     nodeId,
@@ -201,11 +230,17 @@ export const addVoter = {
     directoryId: optional(directoryId),
   }),
   response: votersChanged,
-}
+  permission: altersCluster,
+  audit: ({ request }) => [onCluster('alter', `voter ${request.nodeId} added`)],
+})
 export type ChangeVotersResponse = Value<typeof votersChanged>
 export type AddVoterRequest = Value<typeof addVoter.request>
 
-export const removeVoter = {
+export const removeVoter = defineOperation({
+  service: 'Quorum',
+  handledBy: 'quorum-leader',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Removes a voter from the quorum (KIP-853). */
   request: shape({
     nodeId,
@@ -213,7 +248,9 @@ export const removeVoter = {
     directoryId: optional(directoryId),
   }),
   response: votersChanged,
-}
+  permission: altersCluster,
+  audit: ({ request }) => [onCluster('alter', `voter ${request.nodeId} removed`)],
+})
 export type RemoveVoterRequest = Value<typeof removeVoter.request>
 
 /** The leader's view of one replica of the metadata log. */
@@ -234,7 +271,11 @@ export const quorumReplica = shape({
 })
 export type QuorumReplica = Value<typeof quorumReplica>
 
-export const describeQuorum = {
+export const describeQuorum = defineOperation({
+  service: 'Quorum',
+  handledBy: 'quorum-leader',
+  viaBrokers: true,
+  isRead: true,
   request: emptyMessage,
   /** The leader's view of the quorum. Other nodes reject the request with NOT_CONTROLLER. */
   response: shape({
@@ -247,5 +288,6 @@ export const describeQuorum = {
     /** The leader's latest snapshot, if it has one. */
     snapshot: optional(snapshotId),
   }),
-}
+  permission: describesCluster,
+})
 export type DescribeQuorumResponse = Value<typeof describeQuorum.response>

@@ -14,8 +14,13 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { isNode } from './guards.ts'
+import { defineOperation } from './operation.ts'
 
-export const readRange = {
+export const readRange = defineOperation({
+  service: 'Replication',
+  handledBy: 'any-broker',
+  isRead: true,
   request: shape({
     topicId,
     partition,
@@ -40,6 +45,7 @@ export const readRange = {
     /** The epoch of the offset before `supersededBy`. Absent if the log has yet to reach it. */
     supersededEpoch: optional(epoch),
   }),
-}
+  permission: isNode,
+})
 export type ReadRangeRequest = Value<typeof readRange.request>
 export type ReadRangeResponse = Value<typeof readRange.response>

@@ -1,11 +1,18 @@
 /** Partition reassignment: Kafka's AlterPartitionReassignments and ListPartitionReassignments (KIP-455). */
 import { error, flag, list, nodeId, optional, partition, shape, text, type Value } from './shape.ts'
+import { describesCluster, altersCluster } from './guards.ts'
+import { onCluster, succeeded } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /** A partition identified by topic name instead of topic ID. */
 export const namedPartition = shape({ topic: text, partition })
 export type NamedPartition = Value<typeof namedPartition>
 
-export const alterReassignments = {
+export const alterReassignments = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Starts, retargets or cancels reassignments. Each partition succeeds or fails independently. */
   request: shape({
     partitions: list(
@@ -24,7 +31,15 @@ export const alterReassignments = {
   response: shape({
     partitions: list(shape({ ...namedPartition.fields, error: optional(error) })),
   }),
-}
+  permission: altersCluster,
+  audit: ({ request, response }) =>
+    succeeded(request.partitions, response.partitions).map(({ topic, partition, replicas }) =>
+      onCluster(
+        'alter',
+        `${topic}-${partition} to ${replicas?.join(', ') ?? 'its original replicas'}`,
+      ),
+    ),
+})
 export type AlterReassignmentsRequest = Value<typeof alterReassignments.request>
 export type AlterReassignmentsResponse = Value<typeof alterReassignments.response>
 
@@ -37,11 +52,16 @@ const reassignment = shape({
   removingReplicas: list(nodeId),
 })
 
-export const listReassignments = {
+export const listReassignments = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isRead: true,
   /** Lists the reassignments in progress for the given partitions, or for all partitions. */
   request: shape({ partitions: optional(list(namedPartition)) }),
   /** Partitions without a reassignment are omitted. */
   response: shape({ partitions: list(reassignment) }),
-}
+  permission: describesCluster,
+})
 export type ListReassignmentsRequest = Value<typeof listReassignments.request>
 export type ListReassignmentsResponse = Value<typeof listReassignments.response>

@@ -22,6 +22,9 @@ import {
   integer,
   enumOf,
 } from './shape.ts'
+import { altersCluster, isNode } from './guards.ts'
+import { onCluster, notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /**
  * Why a log is unclean:
@@ -68,7 +71,9 @@ const previousRegistration = shape({
 })
 export type PreviousRegistration = Value<typeof previousRegistration>
 
-export const registerBroker = {
+export const registerBroker = defineOperation({
+  service: 'Controller',
+  handledBy: 'active-controller',
   /**
    * Registers a new incarnation of a broker. With the same ID and directory, it immediately supersedes the previous
    * one.
@@ -92,15 +97,23 @@ export const registerBroker = {
   }),
   /** The epoch that every later request of this incarnation carries, and the registration that it replaced. */
   response: shape({ brokerEpoch, previous: optional(previousRegistration) }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type RegisterBrokerRequest = Value<typeof registerBroker.request>
 export type RegisterBrokerResponse = Value<typeof registerBroker.response>
 
-export const unregisterBroker = {
+export const unregisterBroker = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Removes a broker that has shut down permanently and has no replicas left. */
   request: shape({ brokerId: nodeId }),
   /** The registration is deleted. The broker may register again as a new broker. */
   response: shape({ brokerId: nodeId }),
-}
+  permission: altersCluster,
+  audit: ({ request }) => [onCluster('alter', `broker ${request.brokerId} unregistered`)],
+})
 export type UnregisterBrokerRequest = Value<typeof unregisterBroker.request>
 export type UnregisterBrokerResponse = Value<typeof unregisterBroker.response>

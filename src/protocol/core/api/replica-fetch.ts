@@ -20,6 +20,9 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { isNode } from './guards.ts'
+import { notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
 
 /** The follower's position in one partition. */
 export const replicaPosition = shape({
@@ -74,7 +77,12 @@ export const replicaFetched = shape({
 })
 export type ReplicaFetched = Value<typeof replicaFetched>
 
-export const replicaFetch = {
+export const replicaFetch = defineOperation({
+  service: 'Replication',
+  handledBy: 'partition-leader',
+  method: 'Fetch',
+  stream: 'only',
+  carriesRecords: true,
   /**
    * A session has one request in flight. The follower sends the next after it has written the records of the response.
    */
@@ -101,6 +109,10 @@ export const replicaFetch = {
   }),
   /** Only partitions that have something new. */
   response: shape({ partitions: list(replicaFetched) }),
-}
+  permission: isNode,
+  // Only brokers send it, and they retry.
+  addresses: undefined,
+  audit: notAudited,
+})
 export type ReplicaFetchRequest = Value<typeof replicaFetch.request>
 export type ReplicaFetchResponse = Value<typeof replicaFetch.response>

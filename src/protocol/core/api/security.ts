@@ -21,8 +21,13 @@ import {
   patternTypes,
   permissions,
   resourceTypes,
+  formatAcl,
 } from '../security/acl.ts'
 import { scramMechanisms } from '../security/scram.ts'
+import { describesCluster, altersCluster } from './guards.ts'
+import { onCluster, succeeded } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
+import { rejectRepeats, rejectCount } from './entry-limits.ts'
 
 export const acl = shape({
   resourceType: enumOf(resourceTypes),
@@ -54,16 +59,24 @@ const scramCredential = shape({
   serverKey: copiedBytes,
 })
 
-export const describeAcls = {
+export const describeAcls = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isRead: true,
   /** Lists the ACLs that match a filter. */
   request: shape({ filter: aclFilter }),
 
   response: shape({ acls: list(acl) }),
-}
+  permission: describesCluster,
+})
 export type DescribeAclsRequest = Value<typeof describeAcls.request>
 export type DescribeAclsResponse = Value<typeof describeAcls.response>
 
-export const checkRights = {
+export const checkRights = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
+  isRead: true,
   /** Checks whether the caller is authorized for each operation, without performing it. */
   request: shape({
     rights: list(
@@ -79,11 +92,27 @@ export const checkRights = {
    * permission.
    */
   response: shape({ results: list(shape({ error: optional(error) })) }),
-}
+  // Any caller may query its own permissions. The guard builds the entire response, because the broker's handler would
+  // report everything as allowed.
+  permission: (access, { rights }) => ({
+    complete: () => ({
+      results: rights.map(({ operation, resourceType: type, name }) => {
+        const denial = access.denial(operation, { type, name })
+        if (denial === undefined) return {}
+        const { code, message } = denial
+        return { error: { code, message } }
+      }),
+    }),
+  }),
+})
 export type CheckRightsRequest = Value<typeof checkRights.request>
 export type CheckRightsResponse = Value<typeof checkRights.response>
 
-export const createAcls = {
+export const createAcls = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Creates ACLs. Creating an existing ACL has no effect. */
   request: shape({
     acls: list(acl),
@@ -92,16 +121,34 @@ export const createAcls = {
   }),
   /** In request order. */
   response: shape({ results: list(shape({ error: optional(error) })) }),
-}
+  permission: altersCluster,
+  limit: ({ acls }) => rejectCount(acls.length, 'ACLs'),
+  audit: ({ request, response }) =>
+    succeeded(request.acls, response.results).map((acl) =>
+      onCluster('alter', `added: ${formatAcl(acl)}`),
+    ),
+})
 export type CreateAclsRequest = Value<typeof createAcls.request>
 export type CreateAclsResponse = Value<typeof createAcls.response>
 
-export const deleteAcls = {
+export const deleteAcls = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
   /** Deletes the ACLs that match any of the filters. */
   request: shape({ filters: list(aclFilter) }),
   /** The ACLs that each filter deleted, in request order. */
   response: shape({ results: list(shape({ deleted: list(acl) })) }),
-}
+  permission: altersCluster,
+  limit: ({ filters }) =>
+    rejectCount(filters.length, 'filters') ??
+    rejectRepeats(filters, (filter) => JSON.stringify(filter)),
+  audit: ({ response }) =>
+    response.results.flatMap(({ deleted }) =>
+      deleted.map((acl) => onCluster('alter', `removed: ${formatAcl(acl)}`)),
+    ),
+  acceptsAnyString: true,
+})
 export type DeleteAclsRequest = Value<typeof deleteAcls.request>
 export type DeleteAclsResponse = Value<typeof deleteAcls.response>
 
@@ -113,16 +160,25 @@ export const userDescription = shape({
 })
 export type UserDescription = Value<typeof userDescription>
 
-export const describeUsers = {
+export const describeUsers = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isRead: true,
   /** Describes the named users, or all users with credentials if `names` is absent. */
   request: shape({ names: optional(list(text)) }),
 
   response: shape({ users: list(userDescription) }),
-}
+  permission: describesCluster,
+})
 export type DescribeUsersRequest = Value<typeof describeUsers.request>
 export type DescribeUsersResponse = Value<typeof describeUsers.response>
 
-export const alterUsers = {
+export const alterUsers = defineOperation({
+  service: 'Cluster',
+  handledBy: 'active-controller',
+  viaBrokers: true,
+  isIdempotent: true,
   /** Sets or deletes SCRAM credentials. The request never contains the password itself. */
   request: shape({
     changes: list(
@@ -136,6 +192,16 @@ export const alterUsers = {
   }),
   /** In request order. The changes to one user are atomic. */
   response: shape({ users: list(shape({ name: text, error: optional(error) })) }),
-}
+  permission: altersCluster,
+  limit: ({ changes }) => rejectCount(changes.length, 'changes'),
+  audit: ({ request, response }) =>
+    succeeded(request.changes, response.users).map(({ name, mechanism, credential }) =>
+      onCluster(
+        'alter',
+        `user ${name}: ${mechanism} ${credential === undefined ? 'removed' : 'set'}`,
+      ),
+    ),
+  stringCheckedByHandler: 'name',
+})
 export type AlterUsersRequest = Value<typeof alterUsers.request>
 export type AlterUsersResponse = Value<typeof alterUsers.response>

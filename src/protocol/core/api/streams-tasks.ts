@@ -12,7 +12,10 @@ import {
   shape,
   text,
   type Value,
+  enumOf,
 } from './shape.ts'
+import { type Permissions } from './guards.ts'
+import { type Rejection } from './error-code.ts'
 
 /** Tasks of one subtopology. */
 export const taskList = shape({ subtopologyId: text, partitions: list(partition) })
@@ -85,3 +88,37 @@ export const describedStreamsMember = shape({
   taskEndOffsets: list(taskOffset),
 })
 export type DescribedStreamsMember = Value<typeof describedStreamsMember>
+
+/** Joining with a topology, or describing it, requires Describe on all of its topics (KIP-1071). */
+export function topologyDenial(
+  access: Permissions,
+  topology: TopologySpec | undefined,
+): Rejection | undefined {
+  return (topology?.subtopologies ?? [])
+    .flatMap((part) => [
+      ...part.sourceTopics,
+      ...part.repartitionSinkTopics,
+      ...[...part.repartitionSourceTopics, ...part.changelogTopics].map(({ name }) => name),
+      ...part.copartitionGroups.flatMap(({ topics }) => topics),
+    ])
+    .map((name) => access.denial('describe', { type: 'topic', name }))
+    .find((denial) => denial !== undefined)
+}
+
+/** Kafka's streams group statuses, indexed by status code. */
+export const streamsStatuses = [
+  'stale-topology',
+  'missing-source-topics',
+  'incorrectly-partitioned-topics',
+  'missing-internal-topics',
+  'shutdown-application',
+  'assignment-delayed',
+] as const
+
+/** A condition that prevents tasks from running, or that requires action from the member. */
+export const streamsStatus = shape({
+  type: enumOf(streamsStatuses),
+  /** A message that names the affected topics or member. */
+  detail: text,
+})
+export type StreamsStatus = Value<typeof streamsStatus>

@@ -6,11 +6,9 @@
  * Reads and deletions accept any string, so that overlong names stored by earlier versions can be inspected and
  * deleted.
  */
-import { type ApiName, apis } from './apis.ts'
+import { type ApiName, operationOf, type Apis } from './apis.ts'
 import { type AlterConfigsRequest } from './cluster-admin.ts'
-import { type RequestCheck } from './entry-limits.ts'
 import { type Rejection, reject } from './error-code.ts'
-import { operationOf } from './operations.ts'
 import { fitsKafkaString, stringBytesMax } from './request-limits.ts'
 import { type Kind } from './shape.ts'
 
@@ -21,35 +19,16 @@ interface InvalidString {
 
 type FindInvalidString = (value: unknown) => InvalidString | undefined
 
-/** Operations that remove state, or that a broker needs to remove a share group. */
-const deletions: readonly ApiName[] = [
-  'delete-topics',
-  'delete-groups',
-  'delete-offsets',
-  'delete-acls',
-  'leave-group',
-  'abort-transaction',
-  'claim-share-state',
-  'reset-share-state',
-]
-
-/** Fields that their handler validates, because it returns a specific error code per item. */
-const checkedByHandler: { readonly [A in ApiName]?: string } = {
-  'create-topics': 'name',
-  'commit-offsets': 'metadata',
-  'alter-users': 'name',
-}
+export type RequestCheck<A extends ApiName> = (request: Apis[A]['request']) => Rejection | undefined
 
 /**
  * Builds the check that returns an error for the first string in a request that Kafka's protocol cannot carry. Returns
  * undefined if the operation has no string to check.
  */
 export function stringCheckOf<A extends ApiName>(api: A): RequestCheck<A> | undefined {
-  const { service, isRead } = operationOf(api)
-  // Schemas and the certificates of a mirror are long, and no Kafka response contains them.
-  const isExempt =
-    isRead === true || deletions.includes(api) || service === 'Schemas' || service === 'Mirrors'
-  const find = isExempt ? undefined : compile(apis[api].request, '', checkedByHandler[api])
+  const { request: kind, isRead, acceptsAnyString, stringCheckedByHandler } = operationOf(api)
+  if (isRead === true || acceptsAnyString === true) return undefined
+  const find = compile(kind, '', stringCheckedByHandler)
   if (find === undefined) return undefined
   return (request) => {
     const invalid = find(

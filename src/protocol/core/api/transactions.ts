@@ -23,6 +23,21 @@ import {
   integer,
   enumOf,
 } from './shape.ts'
+import {
+  type Permissions,
+  altersCluster,
+  isNode,
+  readGroup,
+  needsTransaction,
+  splitAllowed,
+  type TopicIdPartition,
+  mayDescribe,
+} from './guards.ts'
+import { onCluster, notAudited } from './audited-change.ts'
+import { defineOperation } from './operation.ts'
+import { rejectIds } from './entry-limits.ts'
+import { transactionsTopic } from './internal-topics.ts'
+import { type Rejection } from './error-code.ts'
 
 /** Transaction states, indexed by Kafka's state ID. */
 export const transactionStates = [
@@ -48,7 +63,10 @@ export type TransactionIdentity = Value<typeof transactionIdentity>
 /** The broker completes the request at the current coordinator, because the client would not retry it. */
 export const followsCoordinator = kafkaOnly(trueOrAbsent)
 
-export const addPartitionsToTransaction = {
+export const addPartitionsToTransaction = defineOperation({
+  service: 'Transactions',
+  handledBy: 'transaction-coordinator',
+  stream: 'also',
   /** Adds partitions to the producer's transaction, and starts one if none is open. */
   request: shape({
     ...transactionIdentity.fields,
@@ -64,17 +82,30 @@ export const addPartitionsToTransaction = {
     /** Markers with an older coordinator epoch do not belong to this transaction. */
     coordinatorEpoch: optional(count),
   }),
-}
+  permission: (access, request) =>
+    needsTransaction(access, request) ??
+    request.topics
+      .map(({ topic }) => access.denial('write', { type: 'topic', name: topic }))
+      .find((denial) => denial !== undefined),
+  audit: notAudited,
+})
 export type AddPartitionsToTransactionRequest = Value<typeof addPartitionsToTransaction.request>
 export type AddPartitionsToTransactionResponse = Value<typeof addPartitionsToTransaction.response>
 
-export const addOffsetsToTransaction = {
+export const addOffsetsToTransaction = defineOperation({
+  service: 'Transactions',
+  handledBy: 'transaction-coordinator',
   /** Adds the group's `__consumer_offsets` partition to the transaction. */
   request: shape({ ...transactionIdentity.fields, groupId: text, followsCoordinator }),
   response: emptyMessage,
-}
+  permission: (access, request) => needsTransaction(access, request) ?? readGroup(access, request),
+  audit: notAudited,
+})
 
-export const endTransaction = {
+export const endTransaction = defineOperation({
+  service: 'Transactions',
+  handledBy: 'transaction-coordinator',
+  stream: 'also',
   /** Commits or aborts the producer's transaction. */
   request: shape({
     ...transactionIdentity.fields,
@@ -90,11 +121,16 @@ export const endTransaction = {
    * transaction.
    */
   response: producerIdentity,
-}
+  permission: needsTransaction,
+  audit: notAudited,
+})
 export type EndTransactionRequest = Value<typeof endTransaction.request>
 export type EndTransactionResponse = Value<typeof endTransaction.response>
 
-export const writeTransactionMarkers = {
+export const writeTransactionMarkers = defineOperation({
+  service: 'Transactions',
+  handledBy: 'partition-leader',
+  stream: 'also',
   /** Markers for partitions led by one broker. Sent by transaction coordinators. */
   request: shape({
     markers: list(
@@ -119,7 +155,38 @@ export const writeTransactionMarkers = {
   }),
   /** The partitions whose marker was not written, with the reason. All other markers were written. */
   response: shape({ failed: list(shape({ producerId, topic: text, partition, error })) }),
-}
+  // As in Kafka, an operator with Alter on the cluster may abort a transaction. Only nodes may commit one.
+  permission: (access, { markers }) => {
+    const denial = isNode(access)
+    if (denial === undefined || markers.some(({ isCommit }) => isCommit)) return denial
+    return altersCluster(access)
+  },
+  addresses: ({ markers }, partitionsOf) => {
+    const ids: TopicIdPartition[] = [] // V8 does not optimize `flatMap`.
+    for (const { topics } of markers)
+      for (const { topic, partitions } of topics)
+        for (const id of partitionsOf(topic, partitions)) ids.push(id)
+    return ids
+  },
+  // Requests from transaction coordinators do not get here, because requests from nodes are never audited.
+  audit: ({ request, response }) => {
+    const failed = new Set(
+      response.failed.map(
+        ({ producerId, topic, partition }) => `${producerId} ${partition} ${topic}`,
+      ),
+    )
+    return request.markers.flatMap(({ producerId, isCommit, topics }) => {
+      const description = `transaction of producer ${producerId} ${isCommit ? 'committed' : 'aborted'}`
+      return topics.flatMap(({ topic, partitions }) =>
+        partitions
+          .filter((index) => !failed.has(`${producerId} ${index} ${topic}`))
+          .map((index) =>
+            onCluster(isCommit ? 'cluster-action' : 'alter', `${topic}-${index}: ${description}`),
+          ),
+      )
+    })
+  },
+})
 export type WriteTransactionMarkersRequest = Value<typeof writeTransactionMarkers.request>
 export type WriteTransactionMarkersResponse = Value<typeof writeTransactionMarkers.response>
 
@@ -136,7 +203,10 @@ export const describedTransaction = shape({
 })
 export type DescribedTransaction = Value<typeof describedTransaction>
 
-export const describeTransactions = {
+export const describeTransactions = defineOperation({
+  service: 'Transactions',
+  handledBy: 'transaction-coordinator',
+  isRead: true,
   request: shape({ transactionalIds: list(text) }),
   /** In request order. */
   response: shape({
@@ -148,9 +218,36 @@ export const describeTransactions = {
       }),
     ),
   }),
-}
+  permission: (access, { transactionalIds }) => {
+    const split = splitAllowed(
+      transactionalIds,
+      (transactionalId) => describeDenial(access, transactionalId),
+      (transactionalId, error) => ({ transactionalId, error }),
+    )
+    const allowed = split?.allowed ?? transactionalIds
+    return {
+      ...(allowed.length > 0 && { request: { transactionalIds: allowed } }),
+      complete: (response) => {
+        const visible = (response?.transactions ?? []).map(({ transaction, ...described }) => ({
+          ...described,
+          ...(transaction && {
+            transaction: {
+              ...transaction,
+              topics: transaction.topics.filter(({ topic }) => mayDescribe(access, 'topic', topic)),
+            },
+          }),
+        }))
+        return { transactions: split?.merge(visible) ?? visible }
+      },
+    }
+  },
+  limit: ({ transactionalIds }) => rejectIds(transactionalIds),
+})
 
-export const listTransactions = {
+export const listTransactions = defineOperation({
+  service: 'Transactions',
+  handledBy: 'transaction-coordinator',
+  isRead: true,
   /**
    * An absent filter matches every transaction. Clients query every broker, because each knows only the transactions
    * that it coordinates.
@@ -174,7 +271,18 @@ export const listTransactions = {
      */
     awaitedBrokers: nonEmptyList(nodeId),
   }),
-}
+  permission: (access, request) => ({
+    request,
+    complete: (response) => ({
+      ...response,
+      transactions: (response?.transactions ?? []).filter(
+        ({ transactionalId }) => describeDenial(access, transactionalId) === undefined,
+      ),
+    }),
+  }),
+  // A listing would silently omit the contents of a coordinator partition that is not hosted yet.
+  addresses: (_, partitionsOf) => partitionsOf(transactionsTopic),
+})
 /**
  * Filters for listing transactions.
  *
@@ -183,9 +291,20 @@ export const listTransactions = {
 export type ListTransactionsRequest = Value<typeof listTransactions.request>
 export type ListTransactionsResponse = Value<typeof listTransactions.response>
 
-export const abortTransaction = {
+export const abortTransaction = defineOperation({
+  service: 'Transactions',
+  handledBy: 'transaction-coordinator',
   /** Aborts a transaction on behalf of an operator. Its producer can start a new one. */
   request: shape({ transactionalId: text }),
   /** `wasOpen` is false if there was no transaction to abort. */
   response: shape({ wasOpen: flag }),
+  permission: needsTransaction,
+  audit: ({ request: { transactionalId: name } }) => [
+    { operation: 'write', resource: { type: 'transactional-id', name }, detail: 'abort' },
+  ],
+  acceptsAnyString: true,
+})
+
+function describeDenial(access: Permissions, transactionalId: string): Rejection | undefined {
+  return access.denial('describe', { type: 'transactional-id', name: transactionalId })
 }

@@ -5,7 +5,7 @@
  */
 import { createConnection } from 'node:net'
 import { RecentMap } from '../../../base/recent-map.ts'
-import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { type ApiName, type Apis, apiNames, operationOf } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type HelloAnswer } from '../../core/api/hello.ts'
 import { type Clock } from '../../../ports/clock.ts'
@@ -44,12 +44,9 @@ export interface GrpcTransportOptions {
 const tlsWarningIntervalMs = 600_000
 
 /** The APIs that can occupy a slow link for a long time. */
-const recordApis: ReadonlySet<ApiName> = new Set([
-  'produce',
-  'fetch',
-  'share-fetch',
-  'replica-fetch',
-])
+const recordApis: ReadonlySet<ApiName> = new Set(
+  apiNames.filter((api) => operationOf(api).carriesRecords === true),
+)
 
 /** Opens channels over gRPC. */
 export class GrpcTransport implements Transport {

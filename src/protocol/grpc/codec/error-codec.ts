@@ -13,7 +13,7 @@ import { errorNumbers as kafkaNumbers } from '../../kafka/core/error-numbers.ts'
 import { present } from '../../../base/assert.ts'
 import { intFieldsUpTo, type ProtobufReader } from './protobuf-reader.ts'
 import { type ProtobufWriter } from './protobuf-writer.ts'
-import { schemaErrorNumbers } from '../../../features/schemas/core/api/schema-errors.ts'
+import { schemaErrorNumbers } from '../../core/api/schema-errors.ts'
 
 /**
  * The wire number of each error code: Kafka's number where Kafka has the code, and 1000 or above for Sluice's own

@@ -9,10 +9,7 @@ import type { CommittedOffset, FetchOffsetsRequest } from '../../core/api/group-
 import type { OffsetSpec } from '../../core/api/list-offsets.ts'
 import type { MetadataRequest } from '../../core/api/metadata.ts'
 import type { ProducerIdentity } from '../../core/api/producer-ids.ts'
-import {
-  type StreamsStatus,
-  streamsStatuses,
-} from '../../../features/streams/core/api/streams-groups.ts'
+import { type StreamsStatus, streamsStatuses } from '../../core/api/streams-tasks.ts'
 import {
   readEpoch,
   readNodeId,

@@ -2,8 +2,7 @@
  * Defines `Mapping`, which ties a `protocol/core/api` operation to its gRPC method and codecs, and derives the default mapping
  * from the operation's shapes.
  */
-import { type ApiName, type Apis, apis } from '../../core/api/apis.ts'
-import { operationOf } from '../../core/api/operations.ts'
+import { type ApiName, type Apis, apis, operationOf } from '../../core/api/apis.ts'
 import { type Kind } from '../../core/api/shape.ts'
 import { type ReadFields } from '../codec/protobuf-reader.ts'
 import { type WriteFields } from '../codec/protobuf-writer.ts'
@@ -22,7 +21,7 @@ export interface Mapping<A extends ApiName> extends ServiceMethod {
 }
 
 /** The gRPC method that serves an operation. */
-export interface ServiceMethod extends Method {
+export interface ServiceMethod {
   readonly file: ServiceFile
   /** Fully qualified name of the service. */
   readonly service: string
@@ -30,9 +29,6 @@ export interface ServiceMethod extends Method {
   readonly countItems: CountItems
   /** True if only nodes call the method. */
   readonly isInternal: boolean
-}
-
-interface Method {
   /** Name of the method in its service. */
   readonly method: string
   /** Whether requests share one stream or are separate unary calls. */
@@ -41,27 +37,24 @@ interface Method {
   readonly streamMethod?: string
 }
 
-/**
- * Returns the gRPC method of an operation. Unless `overrides` says otherwise, the method is unary, belongs to the
- * service that `protocol/core/api` lists, and is named after the operation (`CreateTopics` for `create-topics`).
- */
-export function serviceMethod(api: ApiName, overrides: Partial<Method> = {}): ServiceMethod {
-  const { service } = operationOf(api)
+/** Returns the gRPC method of an operation. */
+export function serviceMethod(api: ApiName): ServiceMethod {
+  const { service, method = wireNameOf(api), stream } = operationOf(api)
   const file = fileOf(service)
   return {
     file,
     service: `sluice.v1.${service}`,
-    method: wireNameOf(api),
-    kind: 'unary',
+    method,
+    kind: stream === 'only' ? 'stream' : 'unary',
+    ...(stream === 'also' && { streamMethod: `Stream${method}` }),
     countItems: itemCounterOf(file, `${wireNameOf(api)}Request`),
     isInternal: service === 'Replication' || service === 'Quorum' || service === 'Controller',
-    ...overrides,
   }
 }
 
 /** Derives a mapping from the operation's shapes and its protobuf messages, which are loaded on first use. */
-export function mapShapes<A extends ApiName>(api: A, overrides: Partial<Method> = {}): Mapping<A> {
-  const method = serviceMethod(api, overrides)
+export function mapShapes<A extends ApiName>(api: A): Mapping<A> {
+  const method = serviceMethod(api)
   const { request, response } = apis[api]
   const codecOf = <T>(kind: Kind, suffix: 'Request' | 'Response') =>
     once(() => shapeCodec(kind as Kind<T>, method.file, `${wireNameOf(api)}${suffix}`))

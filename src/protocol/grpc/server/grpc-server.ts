@@ -10,8 +10,7 @@ import {
   type ServerDuplexStream,
   type UntypedHandleCall,
 } from '@grpc/grpc-js'
-import { type ApiName } from '../../core/api/apis.ts'
-import { apiNames } from '../../core/api/operations.ts'
+import { type ApiName, apiNames } from '../../core/api/apis.ts'
 import { type ListenerService } from '../../listener/dispatch.ts'
 import type { ConnectionMemory } from '../../listener/memory-pool.ts'
 import { undecoded } from './admission.ts'

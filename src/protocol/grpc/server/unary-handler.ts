@@ -7,7 +7,7 @@ import {
   type ServerUnaryCall,
   type UntypedHandleCall,
 } from '@grpc/grpc-js'
-import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { type ApiName, type Apis, operationOf } from '../../core/api/apis.ts'
 import { type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { type Hello } from '../../core/api/hello.ts'
 import { admitRequest } from './admission.ts'
@@ -28,7 +28,6 @@ import { ServerRequestContext } from '../../listener/request-context.ts'
 import { sessionRevoked } from '../auth/sasl-sessions.ts'
 import { sessionExpiredStatus } from '../status.ts'
 import { holdResponse } from './unary-response.ts'
-import { operationOf } from '../../core/api/operations.ts'
 
 const throttled = reject(
   'THROTTLED',

@@ -1,6 +1,6 @@
 /** Maps each Sluice error code to the error number of Kafka's protocol. */
 import { type ErrorCode } from '../../core/api/error-code.ts'
-import { forSchemaErrors } from '../../../features/schemas/core/api/schema-errors.ts'
+import { forSchemaErrors } from '../../core/api/schema-errors.ts'
 
 export const errorNumbers: Readonly<Record<ErrorCode, number>> = {
   OFFSET_OUT_OF_RANGE: 1,

@@ -7,7 +7,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { clusterId, directoryId, nodeId, offset } from '../../../../src/base/id.ts'
 import { type Endpoint } from '../../../../src/protocol/core/api/endpoint.ts'
-import { apisHandledBy } from '../../../../src/protocol/core/api/operations.ts'
+import { apisHandledBy } from '../../../../src/protocol/core/api/apis.ts'
 import { type SnapshotId } from '../../../../src/protocol/core/api/quorum.ts'
 import { type Settings } from '../../../../src/config/settings.ts'
 import {

@@ -1,7 +1,7 @@
 /** Test fixtures that open a listener and a channel over real sockets on a free port. */
 import { once } from 'node:events'
 import { type Server } from 'node:net'
-import { type ApiName, type Apis } from '../../../../src/protocol/core/api/apis.ts'
+import { type ApiName, type Apis, apiNames } from '../../../../src/protocol/core/api/apis.ts'
 import { type Outcome, reject } from '../../../../src/protocol/core/api/error-code.ts'
 import { type Hello } from '../../../../src/protocol/core/api/hello.ts'
 import { type TopicNames } from '../../../../src/protocol/core/api/topic-names.ts'
@@ -18,7 +18,6 @@ import {
   GrpcTransport,
   type GrpcTransportOptions,
 } from '../../../../src/protocol/grpc/client/transport.ts'
-import { apiNames } from '../../../../src/protocol/core/api/operations.ts'
 import { type ClientTls } from '../../../../src/host/tls/client-handshake.ts'
 import { type ServerTls } from '../../../../src/host/tls/tls-acceptor.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'

@@ -12,7 +12,7 @@ import { type Listener } from '../../../../src/ports/transport.ts'
 import { codecIn, codecOf } from '../../../../src/protocol/grpc/proto.ts'
 import { loadWith } from '../../../../src/protocol/grpc/server/proto-files.ts'
 import { mappings } from '../../../../src/protocol/grpc/mapping/table.ts'
-import { apiNames } from '../../../../src/protocol/core/api/operations.ts'
+import { apiNames } from '../../../../src/protocol/core/api/apis.ts'
 import { serve } from './fixture.ts'
 
 const reflectionFile = 'grpc/reflection/v1/reflection.proto'

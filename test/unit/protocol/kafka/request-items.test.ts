@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
 import { reject } from '../../../../src/protocol/core/api/error-code.ts'
-import { apiNames } from '../../../../src/protocol/core/api/operations.ts'
+import { apiNames } from '../../../../src/protocol/core/api/apis.ts'
 import {
   itemCountMaxOf,
   requestItemCountMax,

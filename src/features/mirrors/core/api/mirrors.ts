@@ -30,16 +30,30 @@ import {
   mirrorPartitionState,
   promotionReport,
 } from '../../../../protocol/core/api/mirror-state.ts'
+import { describesCluster, altersCluster, isNode } from '../../../../protocol/core/api/guards.ts'
+import { onCluster, notAudited } from '../../../../protocol/core/api/audited-change.ts'
+import { defineOperation } from '../../../../protocol/core/api/operation.ts'
 
-export const startMirror = {
+export const startMirror = defineOperation({
+  service: 'Mirrors',
+  handledBy: 'any-broker',
+  isIdempotent: true,
   /** Starts mirroring a source, or changes the settings of its existing mirror. */
   request: shape({ settings: mirrorSettings }),
   /** The mirrored topics, and one message for each item that is not mirrored. */
   response: shape({ sourceId: text, topics: list(text), problems: list(text) }),
-}
+  permission: altersCluster,
+  audit: ({ request: { settings } }) => [
+    onCluster('alter', `mirror of ${settings.topics} at ${settings.from}`),
+  ],
+  acceptsAnyString: true,
+})
 export type StartMirrorResponse = Value<typeof startMirror.response>
 
-export const alterMirror = {
+export const alterMirror = defineOperation({
+  service: 'Mirrors',
+  handledBy: 'active-controller',
+  viaBrokers: true,
   /**
    * Applies an action to mirror topics:
    * - `promote` ends mirroring at the current offsets. The caller must first wait until there is no lag.
@@ -55,7 +69,12 @@ export const alterMirror = {
   }),
   /** The topics that the action was applied to. */
   response: shape({ topics: list(text) }),
-}
+  permission: altersCluster,
+  audit: ({ request: { sourceId, action, topics } }) => [
+    onCluster('alter', `mirror of ${sourceId}: ${[action, ...topics].join(' ')}`),
+  ],
+  acceptsAnyString: true,
+})
 export type AlterMirrorRequest = Value<typeof alterMirror.request>
 export type AlterMirrorResponse = Value<typeof alterMirror.response>
 
@@ -123,14 +142,18 @@ const mirrorStatus = shape({
 })
 export type MirrorStatus = Value<typeof mirrorStatus>
 
-export const describeMirrors = {
+export const describeMirrors = defineOperation({
+  service: 'Mirrors',
+  handledBy: 'any-broker',
+  isRead: true,
   /**
    * Queries all leaders and the source, so that the status is current. With `findsTorn`, the leaders scan the ends of
    * their logs for torn transactions.
    */
   request: shape({ findsTorn: flag }),
   response: shape({ mirrors: list(mirrorStatus) }),
-}
+  permission: describesCluster,
+})
 export type DescribeMirrorsResponse = Value<typeof describeMirrors.response>
 
 /** A leader's report on one mirror partition. */
@@ -165,7 +188,10 @@ export type LocalOffset = Value<typeof localOffset>
 const offsetShard = shape({ partition, fence: text, offsets: list(localOffset) })
 export type OffsetShard = Value<typeof offsetShard>
 
-export const reportMirror = {
+export const reportMirror = defineOperation({
+  service: 'Mirrors',
+  handledBy: 'any-broker',
+  isRead: true,
   /**
    * A broker requests reports on the mirror partitions that another broker leads. With `fencesOffsets`, that broker
    * also returns its groups' offsets and fences earlier commits.
@@ -181,7 +207,8 @@ export const reportMirror = {
     problems: list(text),
     coordinator: optional(shape({ shards: list(offsetShard) })),
   }),
-}
+  permission: isNode,
+})
 export type ReportMirrorRequest = Value<typeof reportMirror.request>
 export type ReportMirrorResponse = Value<typeof reportMirror.response>
 
@@ -196,7 +223,9 @@ const scannedTopic = shape({
 })
 export type ScannedTopic = Value<typeof scannedTopic>
 
-export const syncMirror = {
+export const syncMirror = defineOperation({
+  service: 'Mirrors',
+  handledBy: 'active-controller',
   /** A broker reports a scan of the source to the controller. With `settings`, the request starts the mirror. */
   request: shape({
     sourceId: text,
@@ -209,11 +238,16 @@ export const syncMirror = {
     logins: optional(shape({ users: list(text) })),
   }),
   response: shape({ problems: list(text) }),
-}
+  permission: isNode,
+  audit: notAudited,
+  acceptsAnyString: true,
+})
 export type SyncMirrorRequest = Value<typeof syncMirror.request>
 export type SyncMirrorResponse = Value<typeof syncMirror.response>
 
-export const noteCopies = {
+export const noteCopies = defineOperation({
+  service: 'Mirrors',
+  handledBy: 'active-controller',
   /**
    * Leaders store the state of their mirror partitions. A broker also uses this request to mark a topic as promoted
    * once all its partitions are sealed.
@@ -237,6 +271,9 @@ export const noteCopies = {
    * stored.
    */
   response: shape({ storedCount: count }),
-}
+  permission: isNode,
+  audit: notAudited,
+  acceptsAnyString: true,
+})
 export type NoteCopiesRequest = Value<typeof noteCopies.request>
 export type NoteCopiesResponse = Value<typeof noteCopies.response>

@@ -4,11 +4,10 @@
  */
 import { present } from '../../../../base/assert.ts'
 import { offset, type Offset } from '../../../../base/id.ts'
-import { type Apis } from '../../../../protocol/core/api/apis.ts'
+import { type Apis, operationOf } from '../../../../protocol/core/api/apis.ts'
 import { outcomeOf, type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type JobRange } from '../../core/api/jobs.ts'
-import { operationOf } from '../../../../protocol/core/api/operations.ts'
 import {
   nameProblem,
   scheduledCountMax,

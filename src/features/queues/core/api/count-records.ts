@@ -16,6 +16,8 @@ import {
   trueOrAbsent,
   type Value,
 } from '../../../../protocol/core/api/shape.ts'
+import { isNode } from '../../../../protocol/core/api/guards.ts'
+import { defineOperation } from '../../../../protocol/core/api/operation.ts'
 
 /** The offsets from `from` up to `to`, exclusive. */
 export interface OffsetRange {
@@ -45,12 +47,18 @@ const recordResult = shape({
 })
 export type RecordResult = Value<typeof recordResult>
 
-export const countRecords = {
+export const countRecords = defineOperation({
+  service: 'Queues',
+  handledBy: 'partition-leader',
+  isRead: true,
   /** The leader reads its logs for at most `waitMsMax`. */
   request: shape({ topicId, queries: list(recordQuery), waitMsMax: count }),
   /** In the order of the queries. */
   response: shape({ results: list(recordResult) }),
-}
+  permission: isNode,
+  // Only brokers send it, and they retry.
+  addresses: undefined,
+})
 export type CountRecordsRequest = Value<typeof countRecords.request>
 export type CountRecordsResponse = Value<typeof countRecords.response>
 

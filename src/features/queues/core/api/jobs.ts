@@ -17,6 +17,8 @@ import {
   trueOrAbsent,
   type Value,
 } from '../../../../protocol/core/api/shape.ts'
+import { needsGroup, isNode } from '../../../../protocol/core/api/guards.ts'
+import { defineOperation } from '../../../../protocol/core/api/operation.ts'
 
 /** Size limits of what a worker reports about one job. */
 export const resultBytesMax = 65_536
@@ -154,7 +156,10 @@ const inferredJobs = shape({ partition, state: jobState, ranges: copiedBytes })
 export type InferredJobs = Value<typeof inferredJobs>
 
 /** Both the request of a client, which any broker takes, and its forwarded form, `read-jobs`. */
-export const describeJobs = {
+export const describeJobs = defineOperation({
+  service: 'Queues',
+  handledBy: 'any-broker',
+  isRead: true,
   request: shape({
     groupId: text,
     topicId,
@@ -184,7 +189,10 @@ export const describeJobs = {
     /** The counts lack finished jobs, because statuses were evicted within their retention. */
     hasEvicted: optional(trueOrAbsent),
   }),
-}
+  // Errors and results are as confidential as the records themselves.
+  permission: (access, request) =>
+    needsGroup('describe')(access, request) ?? access.denialByTopicId('read', request.topicId),
+})
 export type DescribeJobsRequest = Value<typeof describeJobs.request>
 export type DescribeJobsResponse = Value<typeof describeJobs.response>
 
@@ -217,3 +225,15 @@ export function isValidReport(report: JobReport): boolean {
     (report.attempts ?? 0) <= 0xffffffff
   )
 }
+
+/** `describeJobs` from a broker to the leader that holds the state. */
+export const readJobs = defineOperation({
+  service: 'Queues',
+  handledBy: 'partition-leader',
+  isRead: true,
+  request: describeJobs.request,
+  response: describeJobs.response,
+  permission: isNode,
+  // Only brokers send it, and they retry.
+  addresses: undefined,
+})

@@ -22,6 +22,16 @@ import {
   type Value,
   nonEmptyList,
 } from '../../../../protocol/core/api/shape.ts'
+import {
+  type Permissions,
+  type TopicIdPartition,
+  mayDescribe,
+} from '../../../../protocol/core/api/guards.ts'
+import { onTopic } from '../../../../protocol/core/api/audited-change.ts'
+import { type PartitionsOf, defineOperation } from '../../../../protocol/core/api/operation.ts'
+import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
+import { type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import { type PartitionIndex } from '../../../../base/id.ts'
 
 /** When a record is due: `ms` since the Unix epoch (`at`), or `ms` after the broker received it (`delay`). */
 export interface Due {
@@ -195,7 +205,10 @@ const scheduledEntry = shape({
 })
 export type ScheduledEntry = Value<typeof scheduledEntry>
 
-export const listScheduled = {
+export const listScheduled = defineOperation({
+  service: 'Scheduled',
+  handledBy: 'partition-leader',
+  isRead: true,
   request: shape({
     /** The partition of `__scheduled`. */
     partition,
@@ -207,7 +220,26 @@ export const listScheduled = {
     after: optional(shape({ atMs: count, id: offset })),
   }),
   response: shape({ topics: list(scheduledTopicCounts), entries: list(scheduledEntry) }),
-}
+  permission: (access, request) => {
+    const { topic: name } = request
+    const denial =
+      name === undefined
+        ? describesScheduled(access)
+        : access.denial('read', { type: 'topic', name })
+    return (
+      denial ?? {
+        request,
+        complete: (response) => ({
+          topics: (response?.topics ?? []).filter(({ topic }) =>
+            mayDescribe(access, 'topic', topic),
+          ),
+          entries: response?.entries ?? [],
+        }),
+      }
+    )
+  },
+  addresses: scheduledPartition,
+})
 export type ListScheduledRequest = Value<typeof listScheduled.request>
 export type ListScheduledResponse = Value<typeof listScheduled.response>
 
@@ -232,7 +264,10 @@ const scheduledOutcome = shape({
 })
 export type ScheduledOutcome = Value<typeof scheduledOutcome>
 
-export const describeScheduled = {
+export const describeScheduled = defineOperation({
+  service: 'Scheduled',
+  handledBy: 'partition-leader',
+  isRead: true,
   request: shape({
     partition,
     /** Records for other topics are `unknown`. */
@@ -253,7 +288,10 @@ export const describeScheduled = {
     /** Whether a share group that is ordered by key reads the topic, or may. */
     isOrdered: optional(flag),
   }),
-}
+  // The leader also checks that the caller sent each record, or may read the topic.
+  permission: (access, { topic: name }) => access.denial('describe', { type: 'topic', name }),
+  addresses: scheduledPartition,
+})
 export type DescribeScheduledRequest = Value<typeof describeScheduled.request>
 export type DescribeScheduledResponse = Value<typeof describeScheduled.response>
 
@@ -265,7 +303,9 @@ const scheduledChange = shape({
 })
 export type ScheduledChange = Value<typeof scheduledChange>
 
-export const changeScheduled = {
+export const changeScheduled = defineOperation({
+  service: 'Scheduled',
+  handledBy: 'partition-leader',
   /** `cancel` deletes records, and `retry` makes them due now. Both apply to pending and dead-letter records. */
   request: shape({
     partition,
@@ -287,6 +327,33 @@ export const changeScheduled = {
   }),
   /** Results for a non-empty prefix of `ids`. The caller sends another request for the rest. */
   response: shape({ changes: list(scheduledChange) }),
-}
+  // Only the leader knows the target topic of each record, so it authorizes the changes (`entry-validator.ts`).
+  permission: describesScheduled,
+  addresses: scheduledPartition,
+  audit: ({ request, response }) => {
+    const { partition, action, ids, deduplicationId, topic = scheduledTopic } = request
+    if (request.releases !== undefined && response.changes.some(({ isDone }) => isDone))
+      return [onTopic('delete', topic, 'release the deduplication IDs of discarded jobs')]
+    const selected =
+      deduplicationId === undefined
+        ? ids.map((id) => scheduleIdOf(partition, id))
+        : [deduplicationId]
+    return selected
+      .filter((_, index) => response.changes[index]?.isDone === true)
+      .map((id) => onTopic('delete', topic, `${action} ${id}`))
+  },
+})
 export type ChangeScheduledRequest = Value<typeof changeScheduled.request>
 export type ChangeScheduledResponse = Value<typeof changeScheduled.response>
+
+export function describesScheduled(access: Permissions): Rejection | undefined {
+  return access.denial('describe', { type: 'topic', name: scheduledTopic })
+}
+
+/** The partition of `__scheduled` that a request addresses. */
+export function scheduledPartition(
+  request: { readonly partition: PartitionIndex },
+  partitionsOf: PartitionsOf,
+): readonly TopicIdPartition[] {
+  return partitionsOf(scheduledTopic, [request.partition])
+}

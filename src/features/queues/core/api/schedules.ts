@@ -2,7 +2,14 @@
  * The operations on schedules (repeating jobs), and the rules for their definitions that need no cluster state. A
  * schedule is identified by its topic and name, and is stored in the partition of `__scheduled` that they hash to.
  */
-import { durationProblem, epochMsMin, nameProblem, shownNumber } from './scheduled.ts'
+import {
+  durationProblem,
+  epochMsMin,
+  nameProblem,
+  shownNumber,
+  describesScheduled,
+  scheduledPartition,
+} from './scheduled.ts'
 import {
   copiedBytes,
   count,
@@ -18,6 +25,10 @@ import {
   trueOrAbsent,
   type Value,
 } from '../../../../protocol/core/api/shape.ts'
+import { mayDescribe } from '../../../../protocol/core/api/guards.ts'
+import { onTopic } from '../../../../protocol/core/api/audited-change.ts'
+import { defineOperation } from '../../../../protocol/core/api/operation.ts'
+import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 
 /** The headers that a schedule adds to each record: its name, and the occurrence's time in ms since the Unix epoch. */
 export const occurrenceHeaderNames = { name: 'sluice-schedule', time: 'sluice-schedule-time' }
@@ -130,7 +141,10 @@ const scheduleDescription = shape({
 })
 export type ScheduleDescription = Value<typeof scheduleDescription>
 
-export const listSchedules = {
+export const listSchedules = defineOperation({
+  service: 'Scheduled',
+  handledBy: 'partition-leader',
+  isRead: true,
   request: shape({
     partition,
     topic: optional(text),
@@ -138,11 +152,28 @@ export const listSchedules = {
     schedule: optional(text),
   }),
   response: shape({ schedules: list(scheduleDescription) }),
-}
+  permission: (access, request) => {
+    const { topic: name } = request
+    if (name !== undefined) return access.denial('read', { type: 'topic', name })
+    return (
+      describesScheduled(access) ?? {
+        request,
+        complete: (response) => ({
+          schedules: (response?.schedules ?? []).filter(({ topic }) =>
+            mayDescribe(access, 'topic', topic),
+          ),
+        }),
+      }
+    )
+  },
+  addresses: scheduledPartition,
+})
 export type ListSchedulesRequest = Value<typeof listSchedules.request>
 export type ListSchedulesResponse = Value<typeof listSchedules.response>
 
-export const changeSchedule = {
+export const changeSchedule = defineOperation({
+  service: 'Scheduled',
+  handledBy: 'partition-leader',
   request: shape({
     partition,
     action: enumOf(['upsert', 'pause', 'resume', 'remove', 'run']),
@@ -167,6 +198,25 @@ export const changeSchedule = {
     /** For `run`: the time in the record's header. */
     runAtMs: optional(count),
   }),
-}
+  // The leader also checks that the caller may change a schedule that another principal owns.
+  permission: (access, { action, topic }) => {
+    const operation = action === 'pause' || action === 'remove' ? 'describe' : 'write'
+    return (
+      access.denial(operation, { type: 'topic', name: topic }) ??
+      access.denial(operation, { type: 'topic', name: scheduledTopic })
+    )
+  },
+  addresses: scheduledPartition,
+  audit: ({ request: { action, topic, schedule, validateOnly }, response }) =>
+    validateOnly || response.outcome === 'unchanged' || response.outcome === 'missing'
+      ? []
+      : [
+          onTopic(
+            action === 'upsert' || action === 'run' ? 'write' : 'delete',
+            topic,
+            `${action} schedule ${schedule}`,
+          ),
+        ],
+})
 export type ChangeScheduleRequest = Value<typeof changeSchedule.request>
 export type ChangeScheduleResponse = Value<typeof changeSchedule.response>

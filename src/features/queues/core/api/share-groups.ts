@@ -3,7 +3,7 @@
  * at a time. The group coordinator tracks membership, and the delivery state is stored in `__share_group_state`.
  */
 import { topicPartitionList } from '../../../../protocol/core/api/consumer-groups.ts'
-import { isolation } from '../../../../protocol/core/api/fetch.ts'
+import { isolation, fetchedBytes } from '../../../../protocol/core/api/fetch.ts'
 import { jobChanges, jobReport } from './jobs.ts'
 import {
   count,
@@ -25,8 +25,27 @@ import {
   integer,
   enumOf,
 } from '../../../../protocol/core/api/shape.ts'
+import {
+  type Permissions,
+  needsGroup,
+  isNode,
+  readGroup,
+  splitPartitions,
+  readTopics,
+  subscribes,
+} from '../../../../protocol/core/api/guards.ts'
+import {
+  onGroup,
+  succeeded,
+  onOffsets,
+  notAudited,
+} from '../../../../protocol/core/api/audited-change.ts'
+import { defineOperation, listedPartitions } from '../../../../protocol/core/api/operation.ts'
+import { rejectRepeats, partitionKeyOf } from '../../../../protocol/core/api/entry-limits.ts'
 
-export const shareGroupHeartbeat = {
+export const shareGroupHeartbeat = defineOperation({
+  service: 'Queues',
+  handledBy: 'group-coordinator',
   /** Joins the group, keeps the session alive or leaves. An absent field is unchanged. */
   request: shape({
     groupId: text,
@@ -45,7 +64,9 @@ export const shareGroupHeartbeat = {
     /** All partitions of the member's topics. Absent if the group has not changed. */
     assignment: optional(list(topicPartitionList)),
   }),
-}
+  permission: subscribes,
+  audit: notAudited,
+})
 export type ShareGroupHeartbeatRequest = Value<typeof shareGroupHeartbeat.request>
 export type ShareGroupHeartbeatResponse = Value<typeof shareGroupHeartbeat.response>
 
@@ -175,7 +196,11 @@ export type KeyLock = Value<typeof keyLock>
 /** How long acknowledgements that hold up no job may wait to share the write of an acquisition. */
 export const acceptLingerMs = 20
 
-export const shareFetch = {
+export const shareFetch = defineOperation({
+  service: 'Queues',
+  handledBy: 'partition-leader',
+  stream: 'only',
+  carriesRecords: true,
   /**
    * Applies the acknowledgements, then waits for records. The broker responds once both the acknowledgements and the
    * acquisitions are durable in `__share_group_state`.
@@ -222,7 +247,70 @@ export const shareFetch = {
     /** For a request with a `priority`: records are available, and only the group's limits hold them back. */
     isLimited: optional(trueOrAbsent),
   }),
-}
+  permission: (access, given) => {
+    const denial = readGroup(access, given)
+    if (denial !== undefined) return denial
+    const request = withoutDeniedReports(access, given)
+    const split = splitPartitions(
+      access,
+      'read',
+      request.partitions,
+      (topicPartition, error): SharePartitionFetched => {
+        return {
+          ...topicPartition,
+          error,
+          acknowledgeError: error,
+          lost: [],
+          acquired: [],
+          records: [],
+        }
+      },
+    )
+    if (split === undefined)
+      return request === given
+        ? undefined
+        : { request, complete: (response = { lockMs: 0, partitions: [] }) => response }
+    return {
+      request: { ...request, waitMsMax: 0, partitions: split.allowed },
+      complete: (response) => ({
+        lockMs: response?.lockMs ?? 0,
+        partitions: split.merge(response?.partitions ?? []),
+      }),
+    }
+  },
+  addresses: listedPartitions,
+  // Of all acknowledgements, only `discard` and `retry` are administrative. With a report, a discard cancels one job.
+  audit: ({ request, response, nameOf }) => {
+    const discards = request.partitions.flatMap((at) =>
+      at.acknowledgements
+        .filter(({ type }) => type === 'discard' || type === 'retry')
+        .map((ack) => ({ at, ...ack })),
+    )
+    if (discards.length === 0) return []
+    const failed = new Set(
+      response.partitions.filter((one) => one.acknowledgeError !== undefined).map(partitionKeyOf),
+    )
+    return discards
+      .filter(({ at }) => !failed.has(partitionKeyOf(at)))
+      .map(({ at: { topicId, partition }, type, first, last, report }) => {
+        const name = `${nameOf(topicId) ?? topicId}-${partition}`
+        if (type === 'retry')
+          return onGroup('read', request.groupId, `retry the job at ${name} offset ${first}`)
+        const detail =
+          report === undefined
+            ? `purge ${name} offsets ${first} to ${last}`
+            : `cancel the job at ${name} offset ${first}`
+        return onGroup('read', request.groupId, detail)
+      })
+  },
+  readBytes: fetchedBytes,
+  // The acknowledgements in the request are always processed.
+  withinQuota: (request, { bytesMax, isExceeded }) => ({
+    ...request,
+    bytesMax: Math.min(request.bytesMax, bytesMax),
+    recordCountMax: isExceeded ? 0 : request.recordCountMax,
+  }),
+})
 export type ShareFetchRequest = Value<typeof shareFetch.request>
 export type ShareFetchResponse = Value<typeof shareFetch.response>
 
@@ -246,12 +334,25 @@ const shareProgress = shape({
 })
 export type ShareProgress = Value<typeof shareProgress>
 
-export const describeShareOffsets = {
+export const describeShareOffsets = defineOperation({
+  service: 'Queues',
+  handledBy: 'group-coordinator',
+  isRead: true,
   /** With `isTokenOnly` the response has a token for `alter-share-offsets`, and no partitions. */
   request: shape({ groupId: text, isTokenOnly: optional(trueOrAbsent) }),
   /** Every partition that the group has consumed. */
   response: shape({ partitions: list(shareProgress), token: optional(text) }),
-}
+  permission: (access, request) =>
+    needsGroup('describe')(access, request) ?? {
+      request,
+      complete: (response) => ({
+        ...response,
+        partitions: (response?.partitions ?? []).filter(
+          ({ topicId }) => access.denialByTopicId('describe', topicId) === undefined,
+        ),
+      }),
+    },
+})
 export type DescribeShareOffsetsRequest = Value<typeof describeShareOffsets.request>
 export type DescribeShareOffsetsResponse = Value<typeof describeShareOffsets.response>
 
@@ -271,7 +372,9 @@ export type ShareStart = Value<typeof shareStart>
 
 const partitionOutcome = shape({ topicId, partition, error: optional(error) })
 
-export const alterShareOffsets = {
+export const alterShareOffsets = defineOperation({
+  service: 'Queues',
+  handledBy: 'group-coordinator',
   /** Sets the start offsets of a group without members, and discards its delivery state in those partitions. */
   request: shape({
     groupId: text,
@@ -284,7 +387,23 @@ export const alterShareOffsets = {
   }),
   /** In request order. */
   response: shape({ partitions: list(partitionOutcome) }),
-}
+  // As for a consumer group, setting offsets requires Read on the group, and deleting them requires Delete.
+  permission: (access, request) => {
+    const operations = new Set(
+      request.partitions.map(({ startOffset }) => (startOffset === undefined ? 'delete' : 'read')),
+    )
+    if (operations.size === 0) operations.add('read')
+    const denials = Array.from(operations, (operation) => needsGroup(operation)(access, request))
+    return denials.find((denial) => denial !== undefined) ?? readTopics(access, request)
+  },
+  audit: (completed) => {
+    const changed = succeeded(completed.request.partitions, completed.response.partitions).map(
+      ({ startOffset: offset, ...topicPartition }) => ({ ...topicPartition, offset }),
+    )
+    const isSet = changed.some(({ offset }) => offset !== undefined)
+    return onOffsets(isSet ? 'read' : 'delete', changed, completed)
+  },
+})
 export type AlterShareOffsetsRequest = Value<typeof alterShareOffsets.request>
 export type AlterShareOffsetsResponse = Value<typeof alterShareOffsets.response>
 
@@ -292,7 +411,10 @@ export type AlterShareOffsetsResponse = Value<typeof alterShareOffsets.response>
 const shareState = shape({ topicId, partition, leaderEpoch: epoch, state: copiedBytes })
 export type ShareState = Value<typeof shareState>
 
-export const claimShareState = {
+export const claimShareState = defineOperation({
+  service: 'Queues',
+  // The leader of the group's `__share_group_state` partition.
+  handledBy: 'partition-leader',
   /**
    * A partition leader reads a group's state and takes ownership of it. Afterwards only writes with this `claimId` are
    * accepted.
@@ -318,7 +440,14 @@ export const claimShareState = {
   }),
   /** In request order. FENCED_LEADER_EPOCH means that a later leader has taken ownership. */
   response: shape({ partitions: list(shape({ ...partitionOutcome.fields, state: copiedBytes })) }),
-}
+  permission: isNode,
+  limit: ({ partitions }) => rejectRepeats(partitions, partitionKeyOf),
+  // Only brokers send it, and they retry.
+  addresses: undefined,
+  audit: notAudited,
+  // A broker needs it to remove a share group.
+  acceptsAnyString: true,
+})
 export type ClaimShareStateRequest = Value<typeof claimShareState.request>
 export type ClaimShareStateResponse = Value<typeof claimShareState.response>
 
@@ -331,7 +460,11 @@ const shareLimits = shape({
 })
 export type ShareLimits = Value<typeof shareLimits>
 
-export const saveShareState = {
+export const saveShareState = defineOperation({
+  service: 'Queues',
+  // The leader of the group's `__share_group_state` partition.
+  handledBy: 'partition-leader',
+  stream: 'only',
   /** Stores complete states. If `sequence` is not above the stored one, the write only verifies ownership. */
   request: shape({
     groupId: text,
@@ -367,11 +500,18 @@ export const saveShareState = {
     /** The `keyRequests` whose keys other partitions are using. */
     busyKeys: nonEmptyList(shape({ offsets: list(offset) })),
   }),
-}
+  permission: isNode,
+  // Only brokers send it, and they retry.
+  addresses: undefined,
+  audit: notAudited,
+})
 export type SaveShareStateRequest = Value<typeof saveShareState.request>
 export type SaveShareStateResponse = Value<typeof saveShareState.response>
 
-export const resetShareState = {
+export const resetShareState = defineOperation({
+  service: 'Queues',
+  // The leader of the group's `__share_group_state` partition.
+  handledBy: 'partition-leader',
   /**
    * The group coordinator resets or deletes states, which fences their owners. A request without changes only reads.
    */
@@ -393,7 +533,13 @@ export const resetShareState = {
     token: optional(text),
     isStale: optional(trueOrAbsent),
   }),
-}
+  permission: isNode,
+  // Only brokers send it, and they retry.
+  addresses: undefined,
+  audit: notAudited,
+  // A broker needs it to remove a share group.
+  acceptsAnyString: true,
+})
 export type ResetShareStateRequest = Value<typeof resetShareState.request>
 export type ResetShareStateResponse = Value<typeof resetShareState.response>
 
@@ -411,11 +557,42 @@ const shareBacklog = shape({
 })
 export type ShareBacklog = Value<typeof shareBacklog>
 
-export const readShareBacklogs = {
+export const readShareBacklogs = defineOperation({
+  service: 'Queues',
+  handledBy: 'partition-leader',
+  isRead: true,
   /** Reads all groups of one partition of `__share_group_state`. */
   request: shape({ partition, knownRevision: text }),
   /** If `revision` is the known one, nothing has changed and `backlogs` is empty. */
   response: shape({ backlogs: list(shareBacklog), revision: text }),
-}
+  permission: isNode,
+  // Only brokers send it, and they retry.
+  addresses: undefined,
+})
 export type ReadShareBacklogsRequest = Value<typeof readShareBacklogs.request>
 export type ReadShareBacklogsResponse = Value<typeof readShareBacklogs.response>
+
+/**
+ * A report about a job of another topic needs Read on that topic. The acknowledgement itself still applies, because that
+ * topic may just have been deleted.
+ */
+function withoutDeniedReports<
+  Request extends {
+    readonly partitions: readonly { readonly acknowledgements: readonly Acknowledgement[] }[]
+  },
+>(access: Permissions, request: Request): Request {
+  const isDenied = ({ report }: Acknowledgement): boolean =>
+    report?.job !== undefined && access.denialByTopicId('read', report.job.topicId) !== undefined
+  if (!request.partitions.some(({ acknowledgements }) => acknowledgements.some(isDenied)))
+    return request
+  const partitions = request.partitions.map((entry) => ({
+    ...entry,
+    acknowledgements: entry.acknowledgements.flatMap((ack) => {
+      if (!isDenied(ack)) return ack
+      const { report: _denied, ...rest } = ack
+      // Without its report, a cancellation would count as a purge.
+      return ack.type === 'discard' ? { ...rest, report: {} } : rest
+    }),
+  }))
+  return { ...request, partitions }
+}

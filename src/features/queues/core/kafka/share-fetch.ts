@@ -27,6 +27,7 @@ import {
   sharePartitionKey,
   type SessionError,
   type ShareTopicPartition,
+  ShareSessions,
 } from './share-sessions.ts'
 import {
   errorFields,
@@ -209,7 +210,7 @@ function partitionsOf(
       }
   }
   const sessionId = { groupId: groupId ?? '', memberId: memberId ?? '', shareSessionEpoch }
-  const sessionPartitions = context.shareSessions.advance(sessionId, {
+  const sessionPartitions = context.connectionState.of(ShareSessions).advance(sessionId, {
     added: limits ? named : [],
     forgotten,
   })

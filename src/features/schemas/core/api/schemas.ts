@@ -15,6 +15,19 @@ import {
   type Value,
   enumOf,
 } from '../../../../protocol/core/api/shape.ts'
+import {
+  type Permissions,
+  needsCluster,
+  altersCluster,
+} from '../../../../protocol/core/api/guards.ts'
+import {
+  type AuditedChange,
+  onTopic,
+  onCluster,
+} from '../../../../protocol/core/api/audited-change.ts'
+import { defineOperation } from '../../../../protocol/core/api/operation.ts'
+import { type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import { type RequestOperation } from '../../../../protocol/core/security/acl.ts'
 
 export const schemaTypes = ['AVRO', 'JSON', 'PROTOBUF'] as const
 /** The format of a schema. */
@@ -136,9 +149,18 @@ const normalize = flag
 /** Returns Protobuf schemas as base64-encoded descriptors. */
 const asDescriptors = flag
 
+const describesSubject = needsSubject('describe', usesTopics)
+
+const writesSubject = needsSubject('write', (access) =>
+  access.mayOnAny('write', 'topic') ? undefined : altersCluster(access),
+)
+
 /** The operations that the leader of `_schemas` handles. */
 const registryApis = {
-  'register-schema': {
+  'register-schema': defineOperation({
+    service: 'Schemas',
+    handledBy: 'any-broker',
+    isIdempotent: true,
     request: shape({
       subject: text,
       schema: schemaText,
@@ -149,23 +171,47 @@ const registryApis = {
       isPassedOn,
     }),
     response: shape({ registered: subjectVersion }),
-  },
-  'look-up-schema': {
+    // A caller that chooses its own ID could exhaust the ID space for all subjects.
+    permission: (access, request) =>
+      request.id === undefined
+        ? (writesSubject(access, request) ?? describesReferences(access, request))
+        : altersCluster(access),
+    audit: ({ request }) => [onSubject('write', request.subject, 'schema registered')],
+    acceptsAnyString: true,
+  }),
+  'look-up-schema': defineOperation({
+    service: 'Schemas',
+    handledBy: 'any-broker',
+    isRead: true,
     request: shape({ subject: text, schema: schemaText, normalize, withDeleted: flag, isPassedOn }),
     response: shape({ found: subjectVersion }),
-  },
-  'check-schema': {
+    permission: (access, request) =>
+      describesSubject(access, request) ?? describesReferences(access, request),
+  }),
+  'check-schema': defineOperation({
+    service: 'Schemas',
+    handledBy: 'any-broker',
+    isRead: true,
     /** Without `version`, checks against the same versions as a registration would. */
     request: shape({ subject: text, schema: schemaText, version: optional(version), isPassedOn }),
     response: shape({ compatibility: enumOf(compatibilityLevels), problems: list(text) }),
-  },
-  'get-schema': {
+    permission: (access, request) =>
+      describesSubject(access, request) ?? describesReferences(access, request),
+  }),
+  'get-schema': defineOperation({
+    service: 'Schemas',
+    handledBy: 'any-broker',
+    isRead: true,
     /** `subject` matters only if another registry assigned the same ID to two schemas. */
     request: shape({ id, subject: optional(text), asDescriptors, isPassedOn }),
     /** `imports` is in dependency order: each schema follows the schemas that it imports. */
     response: shape({ schema: schemaText, imports: list(schemaImport) }),
-  },
-  'list-schemas': {
+    permission: usesTopics,
+  }),
+  'list-schemas': defineOperation({
+    service: 'Schemas',
+    handledBy: 'any-broker',
+    isRead: true,
     /** Lists the versions that match all given filters. */
     request: shape({
       subject: optional(text),
@@ -182,13 +228,49 @@ const registryApis = {
       isPassedOn,
     }),
     response: shape({ versions: list(subjectVersion) }),
-  },
-  'delete-schemas': {
+    permission: (access, request) =>
+      describesSubject(access, request) ?? {
+        request,
+        complete: (response) => {
+          const seesShared = usesTopics(access) === undefined
+          const isVisible = (one: { readonly subject: string }): boolean =>
+            topicOfSubject(one.subject) === undefined
+              ? seesShared
+              : describesSubject(access, one) === undefined
+          return { versions: (response?.versions ?? []).filter(isVisible) }
+        },
+      },
+  }),
+  'delete-schemas': defineOperation({
+    service: 'Schemas',
+    handledBy: 'any-broker',
     /** Without `version`, deletes all versions of the subject. */
     request: shape({ subject: text, version: optional(version), isPermanent: flag, isPassedOn }),
     response: shape({ versions: list(version) }),
-  },
-  'describe-schema-registry': {
+    // A `SCHEMA_IS_REFERENCED` error names another subject, which only a caller with Alter on the cluster may see.
+    permission: (access, request) => {
+      const denial = needsSubject('delete', altersCluster)(access, request)
+      if (denial !== undefined || altersCluster(access) === undefined) return denial
+      const message = `Another schema references this one and must be deleted first. A user with alter on the cluster gets its name in this error.`
+      return {
+        request,
+        complete: (response) => response ?? { versions: [] },
+        redact: (error) => (error.code === 'SCHEMA_IS_REFERENCED' ? { ...error, message } : error),
+      }
+    },
+    audit: ({ request: { subject, version = 'all', isPermanent } }) => [
+      onSubject(
+        'delete',
+        subject,
+        `versions deleted${isPermanent ? ' permanently' : ''}: ${version}`,
+      ),
+    ],
+    acceptsAnyString: true,
+  }),
+  'describe-schema-registry': defineOperation({
+    service: 'Schemas',
+    handledBy: 'any-broker',
+    isRead: true,
     request: shape({ subject: optional(text), isPassedOn }),
     response: shape({
       own: settings,
@@ -198,8 +280,24 @@ const registryApis = {
       subjectCount: count,
       schemaCount: count,
     }),
-  },
-  'configure-schemas': {
+    permission: (access, request) =>
+      describesSubject(access, request) ?? {
+        request,
+        // Findings name subjects, so they require Alter on the cluster.
+        complete: (response) => ({
+          own: {},
+          inForce: {},
+          subjectCount: 0,
+          schemaCount: 0,
+          ...response,
+          findings: altersCluster(access) === undefined ? (response?.findings ?? []) : [],
+        }),
+      },
+  }),
+  'configure-schemas': defineOperation({
+    service: 'Schemas',
+    handledBy: 'any-broker',
+    isIdempotent: true,
     request: shape({
       subject: optional(text),
       settings,
@@ -210,7 +308,16 @@ const registryApis = {
       isPassedOn,
     }),
     response: emptyMessage,
-  },
+    permission: needsSubject('alter-configs', altersCluster),
+    audit: ({ request: { subject, settings, unset } }) => [
+      onSubject(
+        'alter-configs',
+        subject,
+        unset === undefined ? JSON.stringify(settings) : `${unset} removed`,
+      ),
+    ],
+    acceptsAnyString: true,
+  }),
 } as const
 
 /** Name of an operation that the leader of `_schemas` handles. */
@@ -219,21 +326,77 @@ export type RegistryApi = keyof typeof registryApis
 export const schemaApis = {
   ...registryApis,
   /** Enables the built-in registry, or disables it with `isUndone`. */
-  'take-over-schemas': { request: shape({ isUndone: flag }), response: shape({ isOn: flag }) },
+  'take-over-schemas': defineOperation({
+    service: 'Schemas',
+    handledBy: 'active-controller',
+    viaBrokers: true,
+    isIdempotent: true,
+    request: shape({ isUndone: flag }),
+    response: shape({ isOn: flag }),
+    permission: altersCluster,
+    audit: ({ request: { isUndone } }) => [
+      onCluster('alter', `schema registry ${isUndone ? 'off' : 'on'}`),
+    ],
+    acceptsAnyString: true,
+  }),
 } as const
 
-const read = { service: 'Schemas', handledBy: 'any-broker', isRead: true } as const
-const change = { service: 'Schemas', handledBy: 'any-broker', isIdempotent: true } as const
+/**
+ * The topic that a subject belongs to, or undefined for a shared subject.
+ *
+ * The subjects `orders-key` and `orders-value` belong to the topic `orders`, and a caller with Write on that topic may
+ * register their schemas. Every other subject is shared, such as a file that many schemas import. A caller with Write
+ * on any topic may add versions to a shared subject, but deleting or configuring it requires Alter on the cluster.
+ */
+export function topicOfSubject(subject: string): string | undefined {
+  return /^(.+)-(key|value)$/.exec(subject)?.[1]
+}
 
-/** The rows for `operations.ts`. */
-export const schemaOperations = {
-  'register-schema': change,
-  'look-up-schema': read,
-  'check-schema': read,
-  'get-schema': read,
-  'list-schemas': read,
-  'delete-schemas': { service: 'Schemas', handledBy: 'any-broker' },
-  'describe-schema-registry': read,
-  'configure-schemas': change,
-  'take-over-schemas': { ...change, handledBy: 'active-controller', viaBrokers: true },
-} as const
+/**
+ * Requires a permission on the subject's topic. `authorizeShared` decides for shared subjects and for requests without
+ * a subject.
+ */
+function needsSubject(
+  operation: RequestOperation,
+  authorizeShared: (access: Permissions) => Rejection | undefined,
+): (access: Permissions, request: { readonly subject?: string }) => Rejection | undefined {
+  return (access, { subject = '' }) => {
+    const name = topicOfSubject(subject)
+    return name === undefined
+      ? authorizeShared(access)
+      : access.denial(operation, { type: 'topic', name })
+  }
+}
+
+/**
+ * Records keep their schema IDs when they are copied to other topics, such as dead-letter topics. So a caller that may
+ * describe any topic may read any schema by ID.
+ */
+function usesTopics(access: Permissions): Rejection | undefined {
+  return access.mayOnAny('describe', 'topic') ? undefined : needsCluster('describe')(access)
+}
+
+/**
+ * A reference reads the subject that it names and prevents that version from being deleted, so the caller must be
+ * allowed to see it.
+ */
+function describesReferences(
+  access: Permissions,
+  { schema }: { readonly schema: SchemaText },
+): Rejection | undefined {
+  return schema.references
+    .map((reference) => describesSubject(access, reference))
+    .find((rejection) => rejection !== undefined)
+}
+
+function onSubject(
+  operation: RequestOperation,
+  subject: string | undefined,
+  description: string,
+): AuditedChange {
+  const [topic, detail] = [
+    topicOfSubject(subject ?? ''),
+    `${subject ?? 'all subjects'}: ${description}`,
+  ]
+  return topic === undefined ? onCluster('alter', detail) : onTopic(operation, topic, detail)
+}

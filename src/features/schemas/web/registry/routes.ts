@@ -2,11 +2,10 @@
  * The REST API of Confluent Schema Registry. Each route maps to one or two operations of `features/schemas/core/api/schemas.ts`, which
  * run with the caller's permissions.
  */
-import { type Apis } from '../../../../protocol/core/api/apis.ts'
+import { type Apis, operationOf } from '../../../../protocol/core/api/apis.ts'
 import { isRetriable, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { isUnservedApi } from '../../../../protocol/core/api/unserved-api.ts'
-import { operationOf } from '../../../../protocol/core/api/operations.ts'
-import { schemaErrorNumbers } from '../../core/api/schema-errors.ts'
+import { schemaErrorNumbers } from '../../../../protocol/core/api/schema-errors.ts'
 import {
   type RegistryApi,
   type SchemaSettings,

@@ -5,11 +5,11 @@
 import { partitionIndex, type PartitionIndex } from '../../../../base/id.ts'
 import { type Outcome, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { outputTopicsTag } from '../../core/api/output-topics-tag.ts'
-import { type StreamsStatus } from '../../core/api/streams-groups.ts'
 import {
   type TaskList,
   type TaskSets,
   type TopologySpec,
+  type StreamsStatus,
 } from '../../../../protocol/core/api/streams-tasks.ts'
 import {
   changelogTopic,

@@ -6,8 +6,7 @@
  */
 import { type DescribedMember } from '../../../../protocol/core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../../../protocol/core/api/group-offsets.ts'
-import { type StreamsStatus } from '../../core/api/streams-groups.ts'
-import { type TaskList } from '../../../../protocol/core/api/streams-tasks.ts'
+import { type TaskList, type StreamsStatus } from '../../../../protocol/core/api/streams-tasks.ts'
 import { type InputOffset } from '../../core/topology/offset-metadata.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { CoordinatorClient } from '../../../../client/cluster/coordinator-client.ts'

@@ -16,35 +16,25 @@ import {
   trueOrAbsent,
   type Value,
   integer,
-  enumOf,
 } from '../../../../protocol/core/api/shape.ts'
 import {
   taskOffset,
   taskSets,
   topologySpec,
   userEndpoint,
+  type TopologySpec,
+  topologyDenial,
+  streamsStatus,
 } from '../../../../protocol/core/api/streams-tasks.ts'
-
-/** Kafka's streams group statuses, indexed by status code. */
-export const streamsStatuses = [
-  'stale-topology',
-  'missing-source-topics',
-  'incorrectly-partitioned-topics',
-  'missing-internal-topics',
-  'shutdown-application',
-  'assignment-delayed',
-] as const
-
-/** A condition that prevents tasks from running, or that requires action from the member. */
-export const streamsStatus = shape({
-  type: enumOf(streamsStatuses),
-  /** A message that names the affected topics or member. */
-  detail: text,
-})
-export type StreamsStatus = Value<typeof streamsStatus>
+import { readGroup, readDenial } from '../../../../protocol/core/api/guards.ts'
+import { notAudited } from '../../../../protocol/core/api/audited-change.ts'
+import { defineOperation } from '../../../../protocol/core/api/operation.ts'
+import { rejectCount } from '../../../../protocol/core/api/entry-limits.ts'
 
 /** Kafka's StreamsGroupHeartbeat. */
-export const streamsGroupHeartbeat = {
+export const streamsGroupHeartbeat = defineOperation({
+  service: 'Groups',
+  handledBy: 'group-coordinator',
   request: shape({
     ...memberHeartbeat.fields,
     /** Present when the member joins. */
@@ -90,6 +80,46 @@ export const streamsGroupHeartbeat = {
      */
     repeatFor: optional(count),
   }),
-}
+  // The coordinator creates the application's internal topics, so the caller must be allowed to create them.
+  permission: (access, request) => {
+    const denial = readGroup(access, request)
+    if (denial !== undefined) return denial
+    const subtopologies = request.topology?.subtopologies ?? []
+    const internalTopics = subtopologies.flatMap(({ repartitionSourceTopics, changelogTopics }) =>
+      [...repartitionSourceTopics, ...changelogTopics].map(({ name }) => name),
+    )
+    const sources = subtopologies.flatMap(({ sourceTopics }) => sourceTopics)
+    return (
+      readDenial(access, sources) ??
+      internalTopics
+        .map((name) => access.denialToCreate(name))
+        .find((each) => each !== undefined) ??
+      topologyDenial(access, request.topology)
+    )
+  },
+  limit: ({ topology }) =>
+    topology && rejectCount(topologySize(topology), 'subtopologies and topics in its topology'),
+  audit: notAudited,
+  createsTopics: true,
+})
 export type StreamsGroupHeartbeatRequest = Value<typeof streamsGroupHeartbeat.request>
 export type StreamsGroupHeartbeatResponse = Value<typeof streamsGroupHeartbeat.response>
+
+function topologySize({ subtopologies }: TopologySpec): number {
+  let count = subtopologies.length
+  for (const subtopology of subtopologies) {
+    const { sourceTopics, sourcePatterns, repartitionSinkTopics, repartitionSourceTopics } =
+      subtopology
+    const lists = [
+      sourceTopics,
+      sourcePatterns,
+      repartitionSinkTopics,
+      repartitionSourceTopics,
+      subtopology.changelogTopics,
+    ]
+    for (const { length } of lists) count += length
+    for (const { topics, patterns } of subtopology.copartitionGroups)
+      count += 1 + topics.length + patterns.length
+  }
+  return count
+}

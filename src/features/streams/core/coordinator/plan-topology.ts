@@ -4,11 +4,11 @@
  */
 import { utf8 } from '../../../../base/bytes.ts'
 import { crc32c } from '../../../../base/crc32c.ts'
-import { type StreamsStatus } from '../api/streams-groups.ts'
 import {
   type InternalTopicSpec,
   type SubtopologySpec,
   type TopologySpec,
+  type StreamsStatus,
 } from '../../../../protocol/core/api/streams-tasks.ts'
 import { planPartitions } from '../topology/partitions.ts'
 import { TopologyError } from '../topology/topology-error.ts'

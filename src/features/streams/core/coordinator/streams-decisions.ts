@@ -7,9 +7,12 @@ import { reject, type Rejection } from '../../../../protocol/core/api/error-code
 import {
   type StreamsGroupHeartbeatRequest,
   type StreamsGroupHeartbeatResponse,
-  type StreamsStatus,
 } from '../api/streams-groups.ts'
-import { type TaskSets, type TopologySpec } from '../../../../protocol/core/api/streams-tasks.ts'
+import {
+  type TaskSets,
+  type TopologySpec,
+  type StreamsStatus,
+} from '../../../../protocol/core/api/streams-tasks.ts'
 import { heartbeatIntervalMsOf } from '../../../../config/settings/group-settings.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'

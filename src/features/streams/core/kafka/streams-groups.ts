@@ -11,7 +11,6 @@ import {
   staticLeavingEpoch,
 } from '../../../../protocol/core/api/consumer-groups.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
-import { streamsStatuses } from '../api/streams-groups.ts'
 import {
   type DescribedStreamsMember,
   type InternalTopicSpec,
@@ -19,6 +18,7 @@ import {
   type TaskOffset,
   type TaskSets,
   type TopologySpec,
+  streamsStatuses,
 } from '../../../../protocol/core/api/streams-tasks.ts'
 import { operationsOn } from '../../../../protocol/kafka/core/apis/group-admin.ts'
 import { type Read, type Written } from '../../../../protocol/kafka/core/schema.ts'

@@ -21,6 +21,9 @@ import {
   trueOrAbsent,
   type Value,
 } from '../../../../protocol/core/api/shape.ts'
+import { type Permissions, isNode, mayDescribe } from '../../../../protocol/core/api/guards.ts'
+import { onTopic, notAudited } from '../../../../protocol/core/api/audited-change.ts'
+import { defineOperation } from '../../../../protocol/core/api/operation.ts'
 
 /** The topic whose ACLs apply to a table. */
 export function topicOfTable(name: string): string {
@@ -153,20 +156,52 @@ const erasedRows = shape({
 const commandArguments = { rows: optional(erasedRows), resetsColumns: optional(trueOrAbsent) }
 const commandResult = { isChanged: flag, erasedRowCount: optional(count) }
 
+/** A rebuild deletes the rows whose records the topic no longer has. */
+export const tableActionOperations = {
+  flush: 'read',
+  resume: 'alter',
+  rebuild: 'delete',
+  delete: 'delete',
+  erase: 'delete',
+} as const
+
+/** A table has the ACLs of its topic's name, also after that topic is deleted. */
 export const tableApis = {
   /** The tables that can be loaded, by name. It reads only the warehouse. */
-  'list-tables': { request: shape({}), response: shape({ tables: list(tableName) }) },
-  'describe-tables': {
+  'list-tables': defineOperation({
+    service: 'Tables',
+    handledBy: 'any-broker',
+    isRead: true,
+    request: shape({}),
+    response: shape({ tables: list(tableName) }),
+    permission: (access, request) => ({
+      request,
+      complete: (response) => ({ tables: visible(access, response?.tables) }),
+    }),
+  }),
+  'describe-tables': defineOperation({
+    service: 'Tables',
+    handledBy: 'any-broker',
+    isRead: true,
     /** Without a name, describes all tables, including those that are enabled and not written yet. */
     request: shape({ name: optional(text) }),
     response: shape({ tables: list(tableDescription) }),
-  },
+    permission: (access, request) =>
+      request.name === undefined
+        ? { request, complete: (response) => ({ tables: visible(access, response?.tables) }) }
+        : access.denial('describe', { type: 'topic', name: topicOfTable(request.name) }),
+  }),
   /** Fails with RESOURCE_NOT_FOUND if there is no such table. */
-  'load-table': {
+  'load-table': defineOperation({
+    service: 'Tables',
+    handledBy: 'any-broker',
+    isRead: true,
     request: shape({ name: text }),
     /** `metadata` is the JSON text of the file at `metadataLocation`. */
     response: shape({ metadataLocation: text, metadata: text }),
-  },
+    permission: (access, { name }) =>
+      access.denial('read', { type: 'topic', name: topicOfTable(name) }),
+  }),
   /**
    * - `flush` waits until the table has every record that was acknowledged before the request.
    * - `resume` continues the paused partitions. An invalid record becomes a row. A diverged partition continues at the
@@ -175,7 +210,9 @@ export const tableApis = {
    * - `erase` removes `rows` from the table, its snapshots and its files.
    * - `delete` removes the files of a table that is disabled or whose topic is deleted.
    */
-  'alter-table': {
+  'alter-table': defineOperation({
+    service: 'Tables',
+    handledBy: 'any-broker',
     request: shape({
       name: text,
       action: enumOf(['flush', 'resume', 'rebuild', 'delete', 'erase']),
@@ -183,25 +220,34 @@ export const tableApis = {
     }),
     /** `isChanged` is false after `flush`, and after `resume` if nothing was paused. */
     response: shape(commandResult),
-  },
+    permission: (access, { name, action }) =>
+      access.denial(tableActionOperations[action], { type: 'topic', name: topicOfTable(name) }),
+    audit: ({ request: { name, action }, response }) =>
+      response.isChanged
+        ? [onTopic(tableActionOperations[action], topicOfTable(name), `${action} table ${name}`)]
+        : [],
+  }),
   /** From a broker to the table's writer. */
-  'call-table-writer': {
+  'call-table-writer': defineOperation({
+    service: 'Tables',
+    handledBy: 'any-broker',
     request: shape({
       topicId,
       action: enumOf(['report', 'flush', 'resume', 'rebuild', 'erase']),
       ...commandArguments,
     }),
     response: shape({ status: writerStatus, ...commandResult }),
-  },
-} as const
-
-export const tableOperations = {
-  'list-tables': { service: 'Tables', handledBy: 'any-broker', isRead: true },
-  'describe-tables': { service: 'Tables', handledBy: 'any-broker', isRead: true },
-  'load-table': { service: 'Tables', handledBy: 'any-broker', isRead: true },
-  'alter-table': { service: 'Tables', handledBy: 'any-broker' },
-  'call-table-writer': { service: 'Tables', handledBy: 'any-broker' },
+    permission: isNode,
+    audit: notAudited,
+  }),
 } as const
 
 export type TableApi = keyof typeof tableApis
 export type TableAction = Value<(typeof tableApis)['alter-table']['request']>['action']
+
+function visible<T extends TableName>(
+  access: Permissions,
+  tables: readonly T[] = [],
+): readonly T[] {
+  return tables.filter(({ topic }) => mayDescribe(access, 'topic', topic))
+}

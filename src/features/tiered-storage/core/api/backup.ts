@@ -15,6 +15,9 @@ import {
   topicId,
   type Value,
 } from '../../../../protocol/core/api/shape.ts'
+import { isNode } from '../../../../protocol/core/api/guards.ts'
+import { notAudited } from '../../../../protocol/core/api/audited-change.ts'
+import { defineOperation } from '../../../../protocol/core/api/operation.ts'
 
 /** The records of one partition in a restore point. */
 export const partitionCopy = shape({
@@ -30,7 +33,9 @@ export type PartitionCopy = Value<typeof partitionCopy>
 
 const partitionId = shape({ topicId, partition })
 
-export const backupStep = {
+export const backupStep = defineOperation({
+  service: 'Cluster',
+  handledBy: 'any-broker',
   /** Performs one step of an attempt. A broker accepts the steps of its latest attempt, once each and in order. */
   request: shape({
     attemptId: text,
@@ -67,6 +72,8 @@ export const backupStep = {
     /** Only for `upload`, once it has finished. `groups` names the document with offsets and share states. */
     uploaded: optional(shape({ partitions: list(partitionCopy), groups: text })),
   }),
-}
+  permission: isNode,
+  audit: notAudited,
+})
 export type BackupStepRequest = Value<typeof backupStep.request>
 export type BackupStepResponse = Value<typeof backupStep.response>

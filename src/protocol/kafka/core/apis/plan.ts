@@ -18,7 +18,6 @@ import { errorNumbers } from '../error-numbers.ts'
 import { type Api, type Read, type Written } from '../schema.ts'
 import { type FetchSessions } from './fetch-sessions.ts'
 import { type ResumingProducers } from './resuming-producers.ts'
-import { type ShareSessions } from '../../../../features/queues/core/kafka/share-sessions.ts'
 
 /** The inputs of a plan other than its request. */
 export interface PlanContext {
@@ -28,8 +27,7 @@ export interface PlanContext {
   readonly topics: TopicNames
   /** The fetch session of this connection. */
   readonly sessions: FetchSessions
-  /** The share sessions of this connection. */
-  readonly shareSessions: ShareSessions
+  readonly connectionState: ConnectionState
   readonly resumingProducers: ResumingProducers
   /** Returns the maximum bytes of records in one response on this connection. */
   readonly responseBytesMax: () => number
@@ -39,6 +37,20 @@ export interface PlanContext {
   readonly digests: Digests
   /** The APIs and versions that this listener serves, for ApiVersions. */
   readonly served: readonly ServedVersions[]
+}
+
+/** What the APIs of features keep for as long as a connection is open, such as share sessions. */
+export class ConnectionState {
+  readonly #instances = new Map<object, unknown>()
+
+  /** Returns this connection's instance of a class, which is created on first use. */
+  of<T>(type: new () => T): T {
+    const known = this.#instances.get(type)
+    if (known instanceof type) return known
+    const created = new type()
+    this.#instances.set(type, created)
+    return created
+  }
 }
 
 /** An API's version range, as advertised by ApiVersions. */

@@ -32,19 +32,7 @@ import {
   unregisterBroker,
 } from './reassignments.ts'
 import { saslAuthenticate, saslHandshake } from './sasl.ts'
-import { shareAcknowledge, shareFetch } from '../../../../features/queues/core/kafka/share-fetch.ts'
-import {
-  alterShareGroupOffsets,
-  deleteShareGroupOffsets,
-  describeShareGroupOffsets,
-  shareGroupDescribe,
-  shareGroupHeartbeat,
-} from '../../../../features/queues/core/kafka/share-groups.ts'
 import { type KafkaApi } from './plan.ts'
-import {
-  streamsGroupDescribe,
-  streamsGroupHeartbeat,
-} from '../../../../features/streams/core/kafka/streams-groups.ts'
 import {
   describeProducers,
   describeTransactions,
@@ -55,6 +43,7 @@ import { addOffsetsToTxn, addPartitionsToTxn, endTxn, txnOffsetCommit } from './
 import { alterUserScramCredentials, describeUserScramCredentials } from './users.ts'
 import { addRaftVoter, removeRaftVoter } from './voter-changes.ts'
 import { createPartitions, createTopics, deleteTopics, electLeaders } from './topics.ts'
+import { featureKafkaApis } from '../../../../features/kafka.ts'
 
 /** The APIs of controller listeners, for admin clients with `bootstrap.controllers` (KIP-919). */
 export const controllerKafkaApis: readonly KafkaApi[] = [
@@ -104,15 +93,7 @@ export const kafkaApis: readonly KafkaApi[] = [
   leaveGroup,
   consumerGroupHeartbeat,
   consumerGroupDescribe,
-  streamsGroupHeartbeat,
-  streamsGroupDescribe,
-  shareGroupHeartbeat,
-  shareGroupDescribe,
-  shareFetch,
-  shareAcknowledge,
-  describeShareGroupOffsets,
-  alterShareGroupOffsets,
-  deleteShareGroupOffsets,
+  ...featureKafkaApis,
   describeGroups,
   listGroups,
   deleteGroups,

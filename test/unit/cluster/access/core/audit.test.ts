@@ -2,8 +2,11 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../../../../src/base/id.ts'
-import { type ApiName } from '../../../../../src/protocol/core/api/apis.ts'
-import { apisOfBrokers, operationOf } from '../../../../../src/protocol/core/api/operations.ts'
+import {
+  type ApiName,
+  apisOfBrokers,
+  operationOf,
+} from '../../../../../src/protocol/core/api/apis.ts'
 import { auditEvents, type AuditEvent } from '../../../../../src/cluster/access/core/audit.ts'
 import { arbitraries } from '../../../protocol/grpc/arbitraries.ts'
 

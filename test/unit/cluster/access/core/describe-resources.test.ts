@@ -4,8 +4,10 @@ import {
   Access,
   type AuthorizerOptions,
 } from '../../../../../src/cluster/access/core/authorizer.ts'
-import { describeResources } from '../../../../../src/cluster/access/core/guards/cluster.ts'
-import { type DescribeResourcesResponse } from '../../../../../src/protocol/core/api/describe-resources.ts'
+import {
+  type DescribeResourcesResponse,
+  describeResources,
+} from '../../../../../src/protocol/core/api/describe-resources.ts'
 import { AclIndex } from '../../../../../src/protocol/core/security/acl-index.ts'
 import { clusterName } from '../../../../../src/protocol/core/security/acl.ts'
 
@@ -25,8 +27,10 @@ const accessOf = (principal: string) =>
 test('it requires DescribeConfigs on the cluster, and Alter to check a password', () => {
   const denied = { code: 'CLUSTER_AUTHORIZATION_FAILED' }
   const check = { name: 'bob', mechanism: 'SCRAM-SHA-256', storedKey: new Uint8Array(0) } as const
-  expect(describeResources(accessOf('User:bob'), { checks: [] })).toMatchObject(denied)
-  expect(describeResources(accessOf('User:ann'), { checks: [check] })).toMatchObject(denied)
+  expect(describeResources.permission(accessOf('User:bob'), { checks: [] })).toMatchObject(denied)
+  expect(describeResources.permission(accessOf('User:ann'), { checks: [check] })).toMatchObject(
+    denied,
+  )
 })
 
 test('it omits the topics and groups that the caller may not describe', () => {
@@ -39,7 +43,7 @@ test('it omits the topics and groups that the caller may not describe', () => {
       { resource: { type: 'group', name: 'g' } },
     ],
   } as unknown as DescribeResourcesResponse
-  const part = describeResources(accessOf('User:ann'), { checks: [] })
+  const part = describeResources.permission(accessOf('User:ann'), { checks: [] })
   expect(part && 'complete' in part && part.complete(all)).toEqual({
     topics: [{ name: 'open' }],
     configs: [open],

@@ -2,11 +2,12 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { Authorizer } from '../../../../../src/cluster/access/core/authorizer.ts'
-import { guards } from '../../../../../src/cluster/access/core/guards/table.ts'
 import { emptyImage } from '../../../../../src/cluster/metadata/core/image/empty.ts'
 import { type Acl } from '../../../../../src/protocol/core/security/acl.ts'
+import { apis } from '../../../../../src/protocol/core/api/apis.ts'
+import { type Permissions } from '../../../../../src/protocol/core/api/guards.ts'
 
-function accessOf(operation: Acl['operation']): Parameters<(typeof guards)['get-schema']>[0] {
+function accessOf(operation: Acl['operation']): Permissions {
   const acl: Acl = {
     principal: 'User:ann',
     host: '*',
@@ -29,7 +30,12 @@ const schema = { type: 'AVRO', text: '"int"', references: [] } as const
 
 test('Write on a topic allows registering its schemas and shared schemas, and nothing else', () => {
   const register = (operation: Acl['operation'], subject: string, more = {}): unknown =>
-    guards['register-schema'](accessOf(operation), { subject, schema, normalize: false, ...more })
+    apis['register-schema'].permission(accessOf(operation), {
+      subject,
+      schema,
+      normalize: false,
+      ...more,
+    })
   for (const subject of ['orders-value', 'orders-key', 'shop/money.proto'])
     expect(register('write', subject)).toBeUndefined()
   expect(register('write', 'bills-value')).toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
@@ -43,21 +49,29 @@ test('Write on a topic allows registering its schemas and shared schemas, and no
   const writer = accessOf('write')
   const denied = { ok: false }
   expect(
-    guards['delete-schemas'](writer, { subject: 'orders-value', isPermanent: false }),
+    apis['delete-schemas'].permission(writer, { subject: 'orders-value', isPermanent: false }),
   ).toMatchObject(denied)
   expect(
-    guards['configure-schemas'](writer, { subject: 'orders-value', settings: {}, isForced: false }),
+    apis['configure-schemas'].permission(writer, {
+      subject: 'orders-value',
+      settings: {},
+      isForced: false,
+    }),
   ).toMatchObject(denied)
   expect(
-    guards['configure-schemas'](accessOf('all'), { settings: {}, isForced: false }),
+    apis['configure-schemas'].permission(accessOf('all'), { settings: {}, isForced: false }),
   ).toMatchObject(denied)
-  expect(guards['take-over-schemas'](accessOf('all'), { isUndone: true })).toMatchObject(denied)
+  expect(apis['take-over-schemas'].permission(accessOf('all'), { isUndone: true })).toMatchObject(
+    denied,
+  )
 })
 
 test('Read on a topic allows getting any schema by ID, but listing only visible subjects', () => {
   const reader = accessOf('read')
-  expect(guards['get-schema'](reader, { id: 1, asDescriptors: false })).toBeUndefined()
-  expect(guards['list-schemas'](reader, { subject: 'bills-value' })).toMatchObject({ ok: false })
+  expect(apis['get-schema'].permission(reader, { id: 1, asDescriptors: false })).toBeUndefined()
+  expect(apis['list-schemas'].permission(reader, { subject: 'bills-value' })).toMatchObject({
+    ok: false,
+  })
   const versions = ['bills-value', 'money', 'orders-value'].map((subject) => ({
     subject,
     version: 1,
@@ -65,7 +79,7 @@ test('Read on a topic allows getting any schema by ID, but listing only visible 
     isDeleted: false,
     schema,
   }))
-  const decision = guards['list-schemas'](reader, {})
+  const decision = apis['list-schemas'].permission(reader, {})
   expect(decision && 'complete' in decision && decision.complete({ versions })).toEqual({
     versions: versions.slice(1),
   })

@@ -4,8 +4,8 @@ import {
   Access,
   type AuthorizerOptions,
 } from '../../../../../src/cluster/access/core/authorizer.ts'
-import * as guards from '../../../../../src/features/tables/core/guards/tables.ts'
 import { AclIndex } from '../../../../../src/protocol/core/security/acl-index.ts'
+import { apis } from '../../../../../src/protocol/core/api/apis.ts'
 
 const operations = ['describe', 'read', 'write', 'alter', 'delete'] as const
 const rule = {
@@ -26,13 +26,13 @@ const accessOf = (user: string): Access =>
   new Access({ principal: `User:${user}`, host: '' }, index, options)
 
 test.each([
-  ['describe', guards.describe, operations],
-  ['load', guards.load, ['read']],
-  ['flush', guards.alter, ['read']],
-  ['resume', guards.alter, ['alter']],
-  ['erase', guards.alter, ['delete']],
-  ['rebuild', guards.alter, ['delete']],
-  ['delete', guards.alter, ['delete']],
+  ['describe', apis['describe-tables'].permission, operations],
+  ['load', apis['load-table'].permission, ['read']],
+  ['flush', apis['alter-table'].permission, ['read']],
+  ['resume', apis['alter-table'].permission, ['alter']],
+  ['erase', apis['alter-table'].permission, ['delete']],
+  ['rebuild', apis['alter-table'].permission, ['delete']],
+  ['delete', apis['alter-table'].permission, ['delete']],
 ])('%s needs a permission on the topic, also once it is deleted', (action, guard, expected) => {
   const allowed = (name: string): readonly string[] =>
     operations.filter((user) => guard(accessOf(user), { name, action } as never) === undefined)
@@ -44,7 +44,7 @@ test.each([
   ]).toEqual([expected, expected, [], []])
 })
 
-test.each([guards.list, guards.describe])(
+test.each([apis['list-tables'].permission, apis['describe-tables'].permission])(
   'a listing omits the tables whose topics the caller may not describe',
   (guard) => {
     const tables = [{ topic: 'orders' }, { topic: 'payroll' }]

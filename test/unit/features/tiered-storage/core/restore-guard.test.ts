@@ -4,8 +4,10 @@ import {
   Access,
   type AuthorizerOptions,
 } from '../../../../../src/cluster/access/core/authorizer.ts'
-import { restoreRecords } from '../../../../../src/cluster/access/core/guards/log.ts'
-import { type RestoreRecordsRequest } from '../../../../../src/features/tiered-storage/core/api/restore-records.ts'
+import {
+  type RestoreRecordsRequest,
+  restoreRecords,
+} from '../../../../../src/features/tiered-storage/core/api/restore-records.ts'
 import { AclIndex } from '../../../../../src/protocol/core/security/acl-index.ts'
 import { clusterName } from '../../../../../src/protocol/core/security/acl.ts'
 
@@ -28,6 +30,6 @@ test.each([
   ['operator', '__scheduled', undefined],
 ])('the error for %s restoring into %s is %s', (user, topicId, code) => {
   const access = new Access({ principal: `User:${user}`, host: '' }, index, options)
-  const denial = restoreRecords(access, { topicId } as RestoreRecordsRequest)
+  const denial = restoreRecords.permission(access, { topicId } as RestoreRecordsRequest)
   expect(denial && 'code' in denial ? denial.code : denial).toBe(code)
 })

@@ -2,7 +2,7 @@
 import { createServer } from 'node:net'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type ApiName, type Apis } from '../../../../../src/protocol/core/api/apis.ts'
+import { type ApiName, type Apis, apiNames } from '../../../../../src/protocol/core/api/apis.ts'
 import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import { type Hello } from '../../../../../src/protocol/core/api/hello.ts'
 import { type RequestContext } from '../../../../../src/protocol/core/api/request-context.ts'
@@ -16,7 +16,6 @@ import {
   partitionIndex,
   topicId,
 } from '../../../../../src/base/id.ts'
-import { apiNames } from '../../../../../src/protocol/core/api/operations.ts'
 import { arbitraries } from '../arbitraries.ts'
 import {
   hangingHandlers,

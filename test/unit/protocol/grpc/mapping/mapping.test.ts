@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type ApiName, type Apis } from '../../../../../src/protocol/core/api/apis.ts'
+import { type ApiName, type Apis, apiNames } from '../../../../../src/protocol/core/api/apis.ts'
 import { concatBytes } from '../../../../../src/base/bytes.ts'
 import { errorCodes, outcomeOf } from '../../../../../src/protocol/core/api/error-code.ts'
 import { errorNumbers } from '../../../../../src/protocol/grpc/codec/error-codec.ts'
@@ -13,7 +13,6 @@ import {
   type WriteFields,
 } from '../../../../../src/protocol/grpc/codec/protobuf-writer.ts'
 import { mappings } from '../../../../../src/protocol/grpc/mapping/table.ts'
-import { apiNames } from '../../../../../src/protocol/core/api/operations.ts'
 import { type Mapping } from '../../../../../src/protocol/grpc/mapping/mapping.ts'
 import { messageCodec } from '../../../../../src/protocol/grpc/mapping/message-codec.ts'
 import { definitionsOf } from '../../../../../src/protocol/grpc/proto.ts'

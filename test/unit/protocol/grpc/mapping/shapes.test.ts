@@ -3,8 +3,7 @@
  * message.
  */
 import { expect, test } from 'vitest'
-import { apis, type ApiName } from '../../../../../src/protocol/core/api/apis.ts'
-import { apiNames } from '../../../../../src/protocol/core/api/operations.ts'
+import { apis, type ApiName, apiNames } from '../../../../../src/protocol/core/api/apis.ts'
 import { type Kind } from '../../../../../src/protocol/core/api/shape.ts'
 import { fieldOverrides } from '../../../../../src/protocol/grpc/mapping/field-overrides.ts'
 import { mappings } from '../../../../../src/protocol/grpc/mapping/table.ts'

@@ -2,8 +2,7 @@
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { partitionIndex } from '../../../../../src/base/id.ts'
-import { apis } from '../../../../../src/protocol/core/api/apis.ts'
-import { apiNames } from '../../../../../src/protocol/core/api/operations.ts'
+import { apis, apiNames } from '../../../../../src/protocol/core/api/apis.ts'
 import {
   itemCountMaxOf,
   requestItemCountMax,

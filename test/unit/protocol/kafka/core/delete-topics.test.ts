@@ -5,13 +5,13 @@ import {
   Access,
   type AuthorizerOptions,
 } from '../../../../../src/cluster/access/core/authorizer.ts'
-import { deleteTopics as guard } from '../../../../../src/cluster/access/core/guards/cluster.ts'
 import { withoutThrottled } from '../../../../../src/cluster/access/core/mutations.ts'
 import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import { AclIndex } from '../../../../../src/protocol/core/security/acl-index.ts'
 import { noTopicId } from '../../../../../src/protocol/kafka/core/apis/plan.ts'
 import { deleteTopics } from '../../../../../src/protocol/kafka/core/apis/topics.ts'
 import { runPlan } from './run-plan.ts'
+import { apis } from '../../../../../src/protocol/core/api/apis.ts'
 
 const id = topicId('B'.repeat(22))
 const topics = { idOf: () => id, nameOf: () => 'by-id', partitionCountOf: () => 1 }
@@ -56,7 +56,9 @@ test('the ID is kept when authorization removes another topic from the request',
   ])
   const options = { allowsIfNoAcl: false } as AuthorizerOptions
   const access = new Access({ principal: 'User:ann', host: '' }, acls, options)
-  expect(guard(access, { names: ['by-id', 'by-name'], expectedIds })).toMatchObject({
+  expect(
+    apis['delete-topics'].permission(access, { names: ['by-id', 'by-name'], expectedIds }),
+  ).toMatchObject({
     request: { names: ['by-id'], expectedIds },
   })
 })

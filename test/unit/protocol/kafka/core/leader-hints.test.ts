@@ -5,6 +5,7 @@ import { kafkaApis } from '../../../../../src/protocol/kafka/core/apis/table.ts'
 import { topicIdOf } from '../../../log/coordinators/core/coordinator-fixture.ts'
 import { ShareSessions } from '../../../../../src/features/queues/core/kafka/share-sessions.ts'
 import { runPlan } from './run-plan.ts'
+import { ConnectionState } from '../../../../../src/protocol/kafka/core/apis/plan.ts'
 
 const topicId = topicIdOf('a')
 const accept = { firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }
@@ -49,11 +50,13 @@ describe.each(apis.map((api) => [api.schema.name, api] as const))('%s', (name, a
   /** Returns the hint and the addresses that node 1 sends after an error. */
   function respond(code: string, overrides: object = {}): readonly unknown[] {
     const topics = { nameOf: () => 'a', leaderOf: () => leadership(2), ...overrides } as TopicNames
-    const shareSessions = new ShareSessions()
-    shareSessions.advance({ ...share, shareSessionEpoch: 0 }, { added: [], forgotten: [] })
+    const connectionState = new ConnectionState()
+    connectionState
+      .of(ShareSessions)
+      .advance({ ...share, shareSessionEpoch: 0 }, { added: [], forgotten: [] })
     const error = { code, message: '' }
     const partitions = [{ topicId, partition: 0, error, acknowledgeError: error, records: [] }]
-    const context = { version: 17, topics, shareSessions }
+    const context = { version: 17, topics, connectionState }
     const [, step] = runPlan(api, requests[name], { ok: true, value: { partitions } }, context)
     const { responses, nodeEndpoints } = (step as FinalStep).response
     const [topic] = responses

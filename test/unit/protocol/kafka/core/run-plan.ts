@@ -3,11 +3,11 @@ import { nodeId } from '../../../../../src/base/id.ts'
 import { type Outcome } from '../../../../../src/protocol/core/api/error-code.ts'
 import { FetchSessions } from '../../../../../src/protocol/kafka/core/apis/fetch-sessions.ts'
 import { ResumingProducers } from '../../../../../src/protocol/kafka/core/apis/resuming-producers.ts'
-import { ShareSessions } from '../../../../../src/features/queues/core/kafka/share-sessions.ts'
 import { systemPasswords } from '../../../../../src/host/system/security/system-passwords.ts'
 import {
   type KafkaApi,
   type PlanContext,
+  ConnectionState,
 } from '../../../../../src/protocol/kafka/core/apis/plan.ts'
 
 /** Gives every operation of a concurrent step the same outcome, last one first. */
@@ -32,7 +32,7 @@ export function runPlan(
     version: 1,
     nodeId: nodeId(1),
     sessions: new FetchSessions(),
-    shareSessions: new ShareSessions(),
+    connectionState: new ConnectionState(),
     resumingProducers: new ResumingProducers(),
     wallMs: () => 0,
     responseBytesMax: () => 0,

@@ -42,7 +42,7 @@ const unserved = [
 ]
 
 test('every Kafka broker API either has a schema with Kafka’s versions or is listed as unserved', () => {
-  const golden = new URL('../../../golden/wire/apis-of-kafka-4.3.txt', import.meta.url)
+  const golden = new URL('../../../../golden/wire/apis-of-kafka-4.3.txt', import.meta.url)
   const [, ...kafkaVersions] = readFileSync(golden, 'utf8').trim().split('\n')
   const ours = kafkaApis.map(({ schema }) => `${schema.name} ${schema.versions}`)
   const missing = kafkaVersions

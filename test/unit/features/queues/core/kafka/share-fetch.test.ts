@@ -10,8 +10,8 @@ import {
   shareAcknowledge,
   shareFetch,
 } from '../../../../../../src/features/queues/core/kafka/share-fetch.ts'
-import { ShareSessions } from '../../../../../../src/features/queues/core/kafka/share-sessions.ts'
 import { runPlan } from '../../../../protocol/kafka/core/run-plan.ts'
+import { ConnectionState } from '../../../../../../src/protocol/kafka/core/apis/plan.ts'
 
 const topicId = topicIdOf('B'.repeat(21) + 'A')
 const emptyResult = { lost: [], acquired: [], records: [] }
@@ -22,7 +22,7 @@ const emptyResult = { lost: [], acquired: [], records: [] }
  */
 function connection() {
   const context = {
-    shareSessions: new ShareSessions(),
+    connectionState: new ConnectionState(),
     topics: { idOf: () => topicId, nameOf: () => 'jobs' },
   }
   return (
