@@ -1,11 +1,12 @@
-# Sourced by the other shell scripts from the root of the checkout. Installs all dependencies, including Node 26, through
-# npm if the lock file has changed since the last install. Then puts that Node first in PATH.
+# Sourced by the other shell scripts from the root of the checkout. Checks the version of Node.js, and installs the
+# dependencies if the lock file has changed since the last install.
+node scripts/entry/require-node.js || exit 1
 installed=node_modules/.package-lock.json
 if [ -L node_modules ]; then
   echo "node_modules is a link to $(readlink node_modules): npm would empty that directory. Remove the link, then run this again." >&2
   exit 1
 fi
-if [ ! -x node_modules/node/bin/node ] || [ ! -e "$installed" ] || [ package-lock.json -nt "$installed" ]; then
+if [ ! -e "$installed" ] || [ package-lock.json -nt "$installed" ]; then
   echo 'Installing dependencies (npm ci) …' >&2
   (
     # npm prefers a shrinkwrap to the lock file.
@@ -14,8 +15,6 @@ if [ ! -x node_modules/node/bin/node ] || [ ! -e "$installed" ] || [ package-loc
     npm ci --no-audit --no-fund --loglevel=error --maxsockets=40 >&2
   )
   touch "$installed"
-  # Warm the compile cache. The `prepare` script does so only if npm itself runs on Node 24 or later.
-  node_modules/node/bin/node scripts/entry/compile.js > /dev/null 2>&1 &
 fi
 [ -e node_modules/.bin/sluice ] || node scripts/entry/link.js
-export PATH="$PWD/node_modules/node/bin:$PWD/node_modules/.bin:$PATH"
+export PATH="$PWD/node_modules/.bin:$PATH"

@@ -34,7 +34,7 @@ const lint = join(root, 'scripts/lint')
 const isFull = process.argv.includes('--full')
 
 /** With multiple threads, each thread would check the shared types again. */
-const tsc = [tool('typescript-7/bin/tsc'), '--singleThreaded', '-p']
+const tsc = [tool('typescript/bin/tsc'), '--singleThreaded', '-p']
 
 // The linter and the compiler are Go programs, which by default collect garbage whenever their heap doubles.
 process.env['GOGC'] ??= '400'

@@ -20,7 +20,10 @@ const generators: Readonly<Record<string, () => Promise<readonly Page[]>>> = {
   warnings: async () => [(await import('./docs/warnings/page.ts')).warningsPage()],
   errors: async () => [(await import('./docs/errors.ts')).errorsPage()],
   kafka: async () => [(await import('./docs/kafka-compatibility.ts')).compatibilityPage()],
-  sdk: async () => (await import('./docs/sdk.ts')).sdkPages(),
+  sdk: async () => {
+    await import('./docs/typescript-6.ts')
+    return (await import('./docs/sdk.ts')).sdkPages()
+  },
 }
 
 /** The files of the generators whose set of pages varies. A file that is no longer generated is deleted. */

@@ -28,7 +28,7 @@ const features = readdirSync(join(root, 'src/features'), { withFileTypes: true }
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => name)
 
-const tsc = ['node_modules/typescript-7/bin/tsc', '--singleThreaded', '--skipLibCheck', '--noEmit']
+const tsc = ['node_modules/typescript/bin/tsc', '--singleThreaded', '--skipLibCheck', '--noEmit']
 const typeChecks = [
   [...tsc, '-p', '.'],
   [...tsc, '-p', 'src/console'],

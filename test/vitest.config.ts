@@ -48,7 +48,7 @@ const formats = 'test/e2e/{stored-formats,migration}.test.ts'
 
 /** Tests with downloaded programs: Kafka's Java client, Helm, and other versions of Node.js. */
 const clients = [
-  'test/interop/{java-client,helm-chart,older-node}.test.ts',
+  'test/interop/{java-client,helm-chart,untested-node}.test.ts',
   'test/e2e/installed-client.test.ts',
 ]
 

@@ -79,10 +79,10 @@ const clientPlugin = {
       forCommonJs(withoutPolicies(readFileSync(id, 'utf8')))
     )
   },
-  // An ES module bundle has no `require`. `process.getBuiltinModule` exists from Node 20.16.
+  // An ES module bundle has no `require`.
   renderChunk: (code) =>
     code.replaceAll(/(?<![\w$.])require\("([\w:/]+)"\)/g, (call, name) =>
-      isBuiltin(name) ? `(process.getBuiltinModule?.("${name}") ?? ${call})` : call,
+      isBuiltin(name) ? `process.getBuiltinModule("${name}")` : call,
     ),
 }
 

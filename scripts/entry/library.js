@@ -33,7 +33,7 @@ export async function compile(directory, files, compilerOptions) {
     include: [],
   }
   writeFileSync(config, JSON.stringify(fields))
-  const tsc = join(root, 'node_modules/typescript-7/bin/tsc')
+  const tsc = join(root, 'node_modules/typescript/bin/tsc')
   const child = spawn(process.execPath, [tsc, '--noCheck', '--singleThreaded', '-p', config], {
     stdio: 'inherit',
   })

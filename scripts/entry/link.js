@@ -3,6 +3,7 @@
 // - When it creates a package, for `npm pack` or an install from a git URL. The script builds dist/.
 // - On `npm ci` in a checkout. The script links `npx sluice`, `import 'sluice'` and `require('sluice')` to the sources
 //   and builds the web console, so that the checkout needs no build step.
+import './require-node.js'
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
@@ -58,6 +59,5 @@ function linkEntries() {
 
 function fillCompileCache() {
   const compile = fileURLToPath(new URL('compile.js', import.meta.url))
-  if (Number(process.versions.node.split('.')[0]) >= 24 && existsSync(new URL('src/', root)))
-    spawnSync(process.execPath, [compile], { stdio: 'ignore' })
+  if (existsSync(new URL('src/', root))) spawnSync(process.execPath, [compile], { stdio: 'ignore' })
 }

@@ -1,5 +1,6 @@
 // `npm run pack:client [DIRECTORY]`: builds the package `sluice-client`, and writes its tarball into the directory
 // (default: the root of the checkout). Prints the tarball's path. The checkout's dist/ is not touched.
+import './require-node.js'
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

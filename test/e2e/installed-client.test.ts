@@ -17,7 +17,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import * as tracing from '../../src/app/opentelemetry/index.ts'
 import * as sdk from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/testkit/index.ts'
-import { otherNode } from '../interop/other-node.ts'
 import { createProject, packClient, runIn } from '../processes/client-package.ts'
 
 const root = new URL('../..', import.meta.url).pathname
@@ -126,7 +125,7 @@ test('TypeScript finds every type of sluice, imported and required, and checks t
   for (const file of ['typed.mts', 'typed.cts']) writeFileSync(join(project, file), source)
   const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')]
   const flags = ['--noEmit', '--strict', '--module', 'node16', '--lib', 'es2023', ...types]
-  const tsc = join(root, 'node_modules/typescript-7/bin/tsc')
+  const tsc = join(root, 'node_modules/typescript/bin/tsc')
   expect(await runIn(project, node, [tsc, ...flags, 'typed.mts', 'typed.cts'])).toBe('')
 })
 
@@ -134,16 +133,6 @@ test('every schema format and codec works with require alone, as in Jest', async
   writeFileSync(join(project, 'required.cjs'), required)
   const args = ['--no-experimental-require-module', 'required.cjs', cluster.bootstrap, 'required']
   expect(await runIn(project, node, args)).toBe('tea\n'.repeat(7))
-})
-
-test('on Node.js 20, every schema format and codec works except zstd, which names the version that it needs', async () => {
-  const oldest = await otherNode('20.20.2')
-  for (const [file, source] of Object.entries({ 'oldest.mjs': imported, 'oldest.cjs': required })) {
-    writeFileSync(join(project, file), source)
-    expect(await runIn(project, oldest, [file, cluster.bootstrap, file])).toMatch(
-      /^(tea\n){4}.*needs Node 22\.15 or later, and this is 20\..*\n(tea\n){2}$/,
-    )
-  }
 })
 
 async function bundle(source: string, format: string, outfile: string): Promise<void> {

@@ -96,7 +96,7 @@ function commit(): void {
     devDependencies: Record<string, string>
   }
   const tools = [
-    'typescript-7',
+    'typescript',
     '@types/node',
     'rolldown',
     'preact',
@@ -232,9 +232,9 @@ test('the testkit runs in node:test and vitest, imported and required', { tags: 
 // TypeScript 7 is much faster, but does not support node10 resolution.
 test.each(
   sample([
-    ['node10', 'typescript'],
-    ['node16', 'typescript-7'],
-    ['bundler', 'typescript-7'],
+    ['node10', 'typescript-6'],
+    ['node16', 'typescript'],
+    ['bundler', 'typescript'],
   ] as const),
 )('TypeScript finds its types with moduleResolution %s', (resolution, compiler) => {
   const project = join(tempDir, 'project')

@@ -15,7 +15,6 @@ export class Project {
   readonly #children: ChildProcess[] = []
   readonly #port: string
   #bootstrap = '127.0.0.1:1'
-  #node = process.execPath
   #prelude = `node() { "${process.execPath}" "$@"; }; sluice() { node "${command}" "$@"; }; npx() { "$@"; }`
 
   constructor(page: string, port = 0) {
@@ -35,14 +34,13 @@ export class Project {
     })
   }
 
-  /** Replaces the links to the checkout with what `lines` install, which must include Node.js. */
+  /** Replaces the links to the checkout with what `lines` install. */
   async install(lines: readonly string[]): Promise<void> {
     for (const name of ['node_modules', 'package.json'])
       rmSync(join(this.dir, name), { recursive: true })
     const path = (process.env['PATH'] ?? '').split(':').filter((entry) => !entry.startsWith(root))
     // Without `yes=false`, npx would download a command that the installation lacks.
     this.#prelude = `export PATH='${path.join(':')}' npm_config_yes=false npm_config_prefer_offline=true`
-    this.#node = join(this.dir, 'node_modules/.bin/node')
     await this.run(lines)
   }
 
@@ -66,7 +64,7 @@ export class Project {
     readonly child: ChildProcess
     readonly output: () => string
   } {
-    const child = spawn(this.#node, args, this.#options())
+    const child = spawn(process.execPath, args, this.#options())
     this.#children.push(child)
     let output = ''
     for (const stream of [child.stdout, child.stderr])

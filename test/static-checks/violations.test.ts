@@ -93,7 +93,7 @@ beforeAll(async () => {
     run('layers', [
       'dependency-cruiser/bin/dependency-cruiser.mjs',
       ...['--config', `${lint}/layers.cjs`, ...injected],
-    ]).then(async () => run('pure', ['typescript-7/bin/tsc', '-p', `${lint}/injected.json`])),
+    ]).then(async () => run('pure', ['typescript/bin/tsc', '-p', `${lint}/injected.json`])),
   ])
 })
 

@@ -50,7 +50,7 @@ const waiters: Readonly<Record<string, (client: Client, signal: AbortSignal) => 
   }
 
 test.each(Object.entries(waiters))(
-  '%s does not trigger the listener leak warning of Node 20',
+  '%s adds at most ten listeners to any abort signal',
   async (_, wait) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client({ logger: warningsTo(() => undefined) })

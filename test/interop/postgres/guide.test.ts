@@ -43,8 +43,8 @@ test.runIf(isInterop && canRunPythonReaders())(
             row.join(' '),
           ),
         ).toEqual(shown)
-      } else if (/^npx (node|sluice connector (source|sink))/.test(block)) {
-        const [, program, ...args] = block.split(' ')
+      } else if (/^(node |npx sluice connector (source|sink))/.test(block)) {
+        const [program, ...args] = block.replace(/^npx /, '').split(' ')
         const { child, output } = project.start(...(program === 'node' ? args : [command, ...args]))
         programs.push(child)
         await expect.poll(output, polling).toContain('is running')

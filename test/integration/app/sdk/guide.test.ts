@@ -120,7 +120,7 @@ test('the TypeScript examples of the manual and the assertions about SDK types c
       declaration: false,
     }
     writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify({ ...config, compilerOptions }))
-    const compiler = join(root, 'node_modules/typescript-7/bin/tsc')
+    const compiler = join(root, 'node_modules/typescript/bin/tsc')
     const { stdout } = await run(process.execPath, [
       compiler,
       '--singleThreaded',

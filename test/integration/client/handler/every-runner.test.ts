@@ -416,12 +416,9 @@ describe.each(Object.entries({ ...runners, ...loops }))('%s', (_runner, run) => 
       const kept: RawRecord[] = []
       const handler: Handler = (record) => {
         kept.push(record)
-        try {
-          structuredClone(record.value, { transfer: [record.value?.buffer as ArrayBuffer] })
-        } catch (error) {
-          // Node.js 20 copies the buffer instead.
-          expect(error).toMatchObject({ name: 'DataCloneError' })
-        }
+        expect(() =>
+          structuredClone(record.value, { transfer: [record.value?.buffer as ArrayBuffer] }),
+        ).toThrow(expect.objectContaining({ name: 'DataCloneError' }))
       }
       await fixture.finish(run(fixture.client, handler, {}), () => kept.length === 3)
       expect(kept.map(valueOf)).toEqual(values)

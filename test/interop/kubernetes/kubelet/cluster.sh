@@ -25,7 +25,7 @@ archive() { # NAME TAG CONFIG: packs DIR/NAME.root in the format of `docker save
 images() ( # The steps of scripts/build-image and cluster/Dockerfile, without Docker
   mkdir -p "$D/pause.root"; cp "$(command -v busybox)" "$D/pause.root/busybox"
   archive pause test '{"User":"65535:65535","Entrypoint":["/busybox","sleep","2147483647"]}'
-  r=$D/sluice.root; node=node_modules/node/bin/node
+  r=$D/sluice.root; node=$(node -p process.execPath)
   mkdir -p "$r"/{bin,etc,usr/local/bin,sluice/.compiled,data}; mkdir -m 1777 "$r/tmp"
   cp $node "$r/usr/local/bin/node"; cp -L /bin/sh "$r/bin/sh"
   echo 'hosts: files dns' > "$r/etc/nsswitch.conf"

@@ -5,7 +5,7 @@
  */
 import { globSync, readFileSync } from 'node:fs'
 import { Command } from 'commander'
-import ts from 'typescript'
+import ts from 'typescript-6'
 import { expect, test } from 'vitest'
 import { parseSettings } from '../../../../src/config/parse.ts'
 import { commands } from '../../../../src/app/cli/command-table.ts'

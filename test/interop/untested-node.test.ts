@@ -1,4 +1,4 @@
-/** Runs a node on a version of Node.js on which it uses the fallbacks for private interfaces and V8 flags. */
+/** Runs nodes as on a later version of Node.js, where they use the fallbacks for private interfaces and V8 flags. */
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -8,18 +8,19 @@ import { expect, onTestFinished, test } from 'vitest'
 import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { command } from '../processes/bundled.ts'
+import { reportNodeVersion } from '../processes/node-version.ts'
 import { outputOf } from './external-programs.ts'
-import { otherNode } from './other-node.ts'
 
-test('on Node.js 24, nodes warn once, print no error, and replicate large records of both protocols', async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'sluice-older-node-'))
+test('on an untested Node.js, nodes warn once, print no error, and replicate large records of both protocols', async () => {
+  const dir = await mkdtemp(join(tmpdir(), 'sluice-untested-node-'))
   const cluster = new LocalCluster(dir)
   onTestFinished(async () => {
     await cluster.wipe()
     await rm(dir, { recursive: true, force: true })
   })
   const up = [command, 'cluster', 'up', '--dir', dir, '--ports', 'auto']
-  await outputOf(await otherNode('24.21.0'), up, { limitMs: 200_000 })
+  const version = `NODE_OPTIONS=${reportNodeVersion('99.0.0')}`
+  await outputOf('env', [version, process.execPath, ...up], { limitMs: 200_000 })
   const { bootstrap } = await cluster.status()
   await using client = new Client({ bootstrap })
   const large = client.topic('large', { value: serde.string })
@@ -47,7 +48,7 @@ test('on Node.js 24, nodes warn once, print no error, and replicate large record
   expect(lines.filter((line) => line.includes('nodejs-version-untested'))).toHaveLength(1)
   const selected = lines.filter((line) => line.includes('fast-paths-selected'))
   expect(selected.map((line) => JSON.parse(line) as unknown)).toMatchObject([
-    { nodejs: '24.21.0', sockets: false, grpc: false, v8Flags: false },
+    { nodejs: '99.0.0', sockets: false, grpc: false, v8Flags: false },
   ])
   expect(lines.filter((line) => /^Error|Warning:|"level":[56]0/.test(line))).toEqual([])
 })
