@@ -9,6 +9,7 @@ import { type Settings } from '../config/settings.ts'
 import { type SecurityGap } from '../config/security-policy.ts'
 import { type MetadataImage } from '../cluster/metadata/core/image/image.ts'
 import { type NodeIdentity } from './directories.ts'
+import { type ApiName } from '../protocol/core/api/apis.ts'
 
 export interface NodeFeature extends BrokerFeature {
   /** The feature's rules and operations in the controller. */
@@ -24,4 +25,8 @@ export interface NodeFeature extends BrokerFeature {
   }) => Promise<NewService>
   /** What the feature has stored in the metadata that safe defaults would stop. An upgraded node reports it. */
   readonly securityGaps?: (image: MetadataImage) => readonly SecurityGap[]
+  /** Names the kind of secret that a node with these settings holds for the feature. It then serves no heap snapshot. */
+  readonly secretInSettings?: (settings: Settings) => string | undefined
+  /** The feature's requests that carry a secret, with its kind. They have the same effect. */
+  readonly secretRequests?: Readonly<Partial<Record<ApiName, string>>>
 }

@@ -9,7 +9,6 @@ import { type FileStore } from './file-store.ts'
 import { type KeyValueStores } from './key-value-store.ts'
 import { type Handshakes } from './security/handshakes.ts'
 import { type Passwords } from './security/passwords.ts'
-import { type Secrets } from './security/secrets.ts'
 import { type Metric, type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
 import { type TokenValidator } from './security/token-validator.ts'
@@ -29,8 +28,6 @@ export interface Ports {
   readonly metrics?: () => readonly Metric[]
   /** The CPU time that this thread has used. If absent, work takes no time. */
   readonly cpuMs?: () => number
-  /** If absent, a mirror's credentials cannot reference secrets. */
-  readonly secrets?: Secrets
   /** If absent, everything runs in one thread. */
   readonly threads?: Threads
   /** If absent, clients cannot authenticate. */

@@ -6,7 +6,6 @@ import { settings } from '../config/settings.ts'
 import { SocketListeners } from '../protocol/listener/listeners.ts'
 import { GrpcTransport } from '../protocol/grpc/client/transport.ts'
 import { systemPasswords } from '../host/system/security/system-passwords.ts'
-import { systemSecrets } from '../host/system/security/system-secrets.ts'
 import { partitionLeaders } from '../node/client/partition-leader-client.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Listener, type ListenOptions } from '../ports/transport.ts'
@@ -58,7 +57,6 @@ export class RealPorts {
     return {
       ...ports,
       passwords: systemPasswords,
-      secrets: systemSecrets(nodeSettings),
       listeners: {
         listen: async (options) =>
           options.endpoint.listener === publicListener

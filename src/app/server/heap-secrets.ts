@@ -10,14 +10,13 @@ import { type Settings, settings as settingTable } from '../../config/settings.t
 import { isSecret } from '../../config/value.ts'
 import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
 import { type SystemNode } from './system-node.ts'
+import { nodeFeatures } from '../../features/node.ts'
 
-const mirrorCredentials = 'the credentials of a mirror'
 const userCredentials = 'the credentials of users'
 
 /** Requests that carry credentials, even if they are rejected and never reach the metadata. */
 const secretRequests: Readonly<Partial<Record<ApiName, string>>> = {
-  'start-mirror': mirrorCredentials,
-  'alter-mirror': mirrorCredentials,
+  ...nodeFeatures.reduce((all, feature) => ({ ...all, ...feature.secretRequests }), {}),
   'alter-users': userCredentials,
 }
 
@@ -48,11 +47,10 @@ function secretInSettings(settings: Settings): string | undefined {
     Object.entries(settingTable).some(([key, setting]) => isSecret(setting) && values[key] !== '')
   if (isSecured) return 'passwords or private keys'
   if (!settings['http.records.enable']) return 'records, which http.records.enable=false hides'
-  const stores = [settings['remote.log.storage.url'], settings['iceberg.warehouse.url']]
-  return stores.every((url) => /^(?:file:|$)/.test(url)) ? undefined : 'object store credentials'
+  return nodeFeatures.flatMap((feature) => feature.secretInSettings?.(settings) ?? [])[0]
 }
 
 function secretInMetadata({ mirrors, users }: MetadataImage): string | undefined {
-  if (mirrors.sources.size > 0) return mirrorCredentials
+  if (mirrors.sources.size > 0) return 'the credentials of a mirror'
   return users.size > 0 ? userCredentials : undefined
 }

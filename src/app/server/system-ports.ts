@@ -15,7 +15,6 @@ import { openNodeTls } from '../../host/tls/node-tls.ts'
 import { JwtValidator } from '../../host/system/security/jwt-validator.ts'
 import { systemCipher } from '../../host/system/security/system-cipher.ts'
 import { systemPasswords } from '../../host/system/security/system-passwords.ts'
-import { systemSecrets } from '../../host/system/security/system-secrets.ts'
 import { systemClock, threadCpuMs } from '../../host/system/system-clock.ts'
 import { systemEntropy } from '../../host/system/system-entropy.ts'
 import { systemFileStore } from '../../host/system/files/system-file-store.ts'
@@ -90,7 +89,6 @@ export function systemPorts(
       },
     },
     compressor,
-    secrets: systemSecrets(nodeSettings),
     passwords: systemPasswords,
     cipher: systemCipher,
     ...hostPorts.reduce((all, portsOf) => ({ ...all, ...portsOf(nodeSettings, clock) }), {}),

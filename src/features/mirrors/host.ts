@@ -1,7 +1,8 @@
-/** The port of mirrors on the real host. */
+/** The ports of mirrors on the real host. */
 import { hasException } from '../../config/security-policy.ts'
 import { type HostPorts } from '../../ports/ports.ts'
 import { kafkaConnector } from './host/source-connection.ts'
+import { systemSecrets } from './host/system-secrets.ts'
 
 const plaintextOptOut = 'plaintext-credentials in security.exceptions on every broker'
 
@@ -10,4 +11,5 @@ export const mirrors: HostPorts = (settings, clock) => ({
     clock,
     hasException(settings, 'plaintext-credentials') ? undefined : plaintextOptOut,
   ),
+  secrets: systemSecrets(settings),
 })

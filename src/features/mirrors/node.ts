@@ -6,6 +6,8 @@ import { OffsetFence } from './broker/offset-fence.ts'
 import { decideAlterMirror, decideNoteCopies } from './core/controller/alter.ts'
 import { decideSyncMirror } from './core/controller/sync.ts'
 
+const credentials = 'the credentials of a mirror'
+
 export const mirrors: NodeFeature = {
   controller: {
     deciders: {
@@ -17,4 +19,5 @@ export const mirrors: NodeFeature = {
   groups: ({ ports }, coordinator) => new OffsetFence(ports.entropy, coordinator),
   broker: mirrorService,
   securityGaps: plaintextMirrors,
+  secretRequests: { 'start-mirror': credentials, 'alter-mirror': credentials },
 }

@@ -7,8 +7,12 @@ export const mirrors: TestkitFeature = {
   open: async ({ hasRealPorts }) => {
     if (!hasRealPorts) return {}
     const { kafkaConnector } = await import('./host/source-connection.ts')
+    const { systemSecrets } = await import('./host/system-secrets.ts')
     return {
-      portsOf: (_, process, { clock }) => ({ kafka: endingWith(process, kafkaConnector(clock)) }),
+      portsOf: ({ settings }, process, { clock }) => ({
+        kafka: endingWith(process, kafkaConnector(clock)),
+        secrets: systemSecrets(settings),
+      }),
     }
   },
 }

@@ -2,8 +2,10 @@
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { tableService } from './broker/table-service.ts'
 import { tableController } from './core/controller/tables.ts'
+import { secretOfStore } from '../tiered-storage/ports/object-store.ts'
 
 export const tables: NodeFeature = {
   controller: tableController,
   broker: tableService,
+  secretInSettings: (settings) => secretOfStore(settings['iceberg.warehouse.url']),
 }

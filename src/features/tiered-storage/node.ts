@@ -3,6 +3,7 @@ import { type NodeFeature } from '../../node/node-feature.ts'
 import { openStoreCheck } from './broker/open-store-check.ts'
 import { TieredStorageService } from './broker/tiered-storage-service.ts'
 import { tieredController } from './core/controller/tiered-storage.ts'
+import { secretOfStore } from './ports/object-store.ts'
 
 export const tieredStorage: NodeFeature = {
   controller: tieredController,
@@ -11,4 +12,5 @@ export const tieredStorage: NodeFeature = {
     const check = hasStore ? await openStoreCheck(ports, settings, identity) : undefined
     return (deps) => new TieredStorageService(deps, check)
   },
+  secretInSettings: (settings) => secretOfStore(settings['remote.log.storage.url']),
 }

@@ -17,6 +17,7 @@ import { type InspectRetention, type LimitRemoval } from '../partitions/log-rete
 import { type RemoteRecords } from '../partitions/remote-records.ts'
 import { type WritePolicySource } from '../partitions/write-policies.ts'
 import { type SchemaRequirements } from '../partitions/core/schema-requirements.ts'
+import { type NewTopic } from '../../protocol/core/api/cluster-admin.ts'
 
 export type ServiceHandler<A extends ApiName> = (
   request: Apis[A]['request'],
@@ -33,6 +34,8 @@ export interface BrokerService {
   readonly handlers?: Partial<ServiceHandlers<ApiName>>
   /** Rules for produced records. They take precedence over those of the broker. */
   readonly writePolicies?: readonly WritePolicySource[]
+  /** Those of the `missing` topics that a metadata request creates even without `auto.create.topics.enable`. */
+  topicsToCreate?(missing: readonly string[]): readonly NewTopic[]
   /** The feature's part of the response to `describe-health`. */
   health?(): BrokerHealth
   metrics?(): readonly Metric[]

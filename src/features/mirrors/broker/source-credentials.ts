@@ -5,7 +5,7 @@
 import { type SourceCredentials, type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
 import { parseSecretReference } from '../../../protocol/core/security/secret-reference.ts'
 import { TransportFault } from '../../../ports/fault.ts'
-import { type Secrets } from '../../../ports/security/secrets.ts'
+import { type Secrets } from '../ports/secrets.ts'
 
 /** Rejects with `TransportFault`. */
 export async function resolveCredentials(

@@ -6,7 +6,7 @@ import { describeLogDirsApi } from '../../../protocol/kafka/core/schemas/topics.
 import { kafkaConnector } from '../host/source-connection.ts'
 import { systemClock } from '../../../host/system/system-clock.ts'
 import { systemPasswords } from '../../../host/system/security/system-passwords.ts'
-import { systemSecrets } from '../../../host/system/security/system-secrets.ts'
+import { systemSecrets } from '../host/system-secrets.ts'
 import { type Admin } from '../../../client/admin/admin.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { partitionName, SourceCluster, type SourceMetadata } from '../broker/source-cluster.ts'

@@ -30,6 +30,8 @@ import { type OrderDeps, orderedReadersOf } from './share/ordered-queues.ts'
 import { queueCapacity } from './share/queue-capacity.ts'
 import { ShareCoordinator, shareStatePlan } from './share/share-coordinator.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
+import { type NewTopic } from '../../../protocol/core/api/cluster-admin.ts'
+import { countHosts } from '../../../cluster/metadata/core/hosts.ts'
 
 const timeoutMs = 10_000
 
@@ -100,6 +102,10 @@ export class QueueService implements BrokerService {
     background.spawn('job-retention', async (signal) => this.backlogs.run(signal))
   }
 
+  topicsToCreate(missing: readonly string[]): readonly NewTopic[] {
+    return missing.includes(scheduledTopic) ? [newScheduledTopic(this.#deps)] : []
+  }
+
   health(): BrokerHealth {
     const duties = [
       scheduleHealth(this.#deps.metadata.current(), this.#schedules.healthState()),
@@ -141,6 +147,23 @@ export class QueueService implements BrokerService {
 
   async removeStrays(): Promise<void> {
     await this.#schedules.removeStrays(this.#deps.directories.all())
+  }
+}
+
+function newScheduledTopic({ nodeConfig: { settings }, metadata }: ServiceDeps): NewTopic {
+  const machineCount = countHosts(metadata.current().brokers.values())
+  return {
+    name: scheduledTopic,
+    partitionCount: settings['scheduled.topic.num.partitions'],
+    replicationFactor: Math.min(settings['scheduled.topic.replication.factor'], machineCount),
+    configs: {
+      'cleanup.policy': 'compact',
+      'segment.bytes': '104857600',
+      // Each record is checked against the limit of its destination topic instead.
+      'max.message.bytes': '16777216',
+      // A delivery must not be forgotten in a power loss, or its records would be delivered again.
+      flush: 'ack',
+    },
   }
 }
 

@@ -8,6 +8,11 @@
  */
 import { type Settings } from '../../../config/settings.ts'
 
+/** Names the secret that a node holds for the store at `url`, if any. */
+export function secretOfStore(url: string): string | undefined {
+  return /^(?:file:|$)/.test(url) ? undefined : 'object store credentials'
+}
+
 /** A small object and its version, for use in a conditional write. */
 export interface VersionedObject {
   readonly bytes: Uint8Array

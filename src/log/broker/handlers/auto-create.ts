@@ -1,16 +1,15 @@
 /**
  * Implements `auto.create.topics.enable`: a metadata request for a missing topic creates it with the cluster's
- * defaults. Internal topics are created by the components that use them. The exception is `__scheduled`, which
- * producers write to directly, so it is created here regardless of the setting.
+ * defaults. Internal topics are created by the components that use them. The exception is one that producers
+ * write to directly, such as `__scheduled`, which is created here regardless of the setting.
  */
 import { type ItemError } from '../../../protocol/core/api/error-code.ts'
 import { adminEntryCountMax } from '../../../protocol/core/api/entry-limits.ts'
 import { type NewTopic } from '../../../protocol/core/api/cluster-admin.ts'
-import { hasInternalPrefix, scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
+import { hasInternalPrefix } from '../../../protocol/core/api/internal-topics.ts'
 import { type MetadataRequest } from '../../../protocol/core/api/metadata.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
 import { dynamicSetting } from '../../../config/effective-config.ts'
-import { countHosts } from '../../../cluster/metadata/core/hosts.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { forward } from './forward.ts'
 import { type HandlerDeps } from './handler-deps.ts'
@@ -29,7 +28,7 @@ export function topicsToCreate(
   const missing = topics.filter((name) => !image.topicIds.has(name))
   const isEnabled = (): boolean =>
     dynamicSetting(image, deps.nodeConfig, 'auto.create.topics.enable')
-  const internal = missing.includes(scheduledTopic) ? [newScheduledTopic(deps)] : []
+  const internal = deps.services.all.flatMap((service) => service.topicsToCreate?.(missing) ?? [])
   const names = [...new Set(missing)].filter((name) => !hasInternalPrefix(name))
   if (names.length === 0) return internal
   if (!isEnabled()) {
@@ -37,23 +36,6 @@ export function topicsToCreate(
     return internal
   }
   return [...internal, ...names.map((name) => ({ name, configs: {} }))].slice(0, adminEntryCountMax)
-}
-
-function newScheduledTopic({ nodeConfig: { settings }, metadata }: BrokerDeps): NewTopic {
-  const machineCount = countHosts(metadata.current().brokers.values())
-  return {
-    name: scheduledTopic,
-    partitionCount: settings['scheduled.topic.num.partitions'],
-    replicationFactor: Math.min(settings['scheduled.topic.replication.factor'], machineCount),
-    configs: {
-      'cleanup.policy': 'compact',
-      'segment.bytes': '104857600',
-      // Each record is checked against the limit of its destination topic instead.
-      'max.message.bytes': '16777216',
-      // A delivery must not be forgotten in a power loss, or its records would be delivered again.
-      flush: 'ack',
-    },
-  }
 }
 
 /** Creates topics and waits until they are in this broker's image. Returns the errors by topic name. */

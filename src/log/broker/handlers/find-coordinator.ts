@@ -15,26 +15,40 @@ import {
   type Outcome,
   type Rejection,
 } from '../../../protocol/core/api/error-code.ts'
-import {
-  offsetsTopic,
-  shareStateTopic,
-  transactionsTopic,
-} from '../../../protocol/core/api/internal-topics.ts'
+import { offsetsTopic, transactionsTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
 import { coordinatorPartition } from '../../coordinators/core/coordinator-partition.ts'
 import { type TopicImage } from '../../../cluster/metadata/core/image/image.ts'
 import { countHosts } from '../../../cluster/metadata/core/hosts.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { forward } from './forward.ts'
+import { type Settings } from '../../../config/settings.ts'
 
-/** Each coordinator's topic, and the prefix of its partition count and replication factor settings. */
-const topics = {
-  group: { name: offsetsTopic, keys: 'offsets.topic' },
-  transaction: { name: transactionsTopic, keys: 'transaction.state.log' },
-  'share group': { name: shareStateTopic, keys: 'share.coordinator.state.topic' },
-} as const
+/** The internal topic of a coordinator, which is created on first use. */
+export interface CoordinatorTopic {
+  readonly name: string
+  /** What it stores, for messages. */
+  readonly stores: string
+  readonly partitionCount: (settings: Settings) => number
+  readonly replicationFactor: (settings: Settings) => number
+}
 
-type CoordinatorType = keyof typeof topics
+type CoordinatorType = FindCoordinatorRequest['type']
+
+export const coordinatorTopics: Readonly<Record<CoordinatorType, CoordinatorTopic>> = {
+  group: {
+    name: offsetsTopic,
+    stores: 'group',
+    partitionCount: (settings) => settings['offsets.topic.num.partitions'],
+    replicationFactor: (settings) => settings['offsets.topic.replication.factor'],
+  },
+  transaction: {
+    name: transactionsTopic,
+    stores: 'transaction',
+    partitionCount: (settings) => settings['transaction.state.log.num.partitions'],
+    replicationFactor: (settings) => settings['transaction.state.log.replication.factor'],
+  },
+}
 
 type Found = FindCoordinatorResponse['coordinators'][number]
 
@@ -44,11 +58,12 @@ export async function findCoordinator(
   { type, keys, createsNothing }: FindCoordinatorRequest,
   context: RequestContext,
 ): Promise<Outcome<FindCoordinatorResponse>> {
-  if (createsNothing === true && (await isCoordinatorAbsent(deps, type, context))) {
+  const spec = coordinatorTopics[type]
+  if (createsNothing === true && (await isCoordinatorAbsent(deps, spec, context))) {
     const coordinators = keys.map((key) => ({ key, error: notFound(type, key) }))
     return { ok: true, value: { coordinators } }
   }
-  const topic = coordinatorTopic(deps, type) ?? (await createCoordinatorTopic(deps, type, context))
+  const topic = coordinatorTopic(deps, spec) ?? (await createCoordinatorTopic(deps, spec, context))
   if (!('id' in topic)) return topic
   const coordinators = keys.map((key): Found => {
     const nodeId = topic.partitions[coordinatorPartition(key, topic.partitions.length)]?.leader
@@ -68,22 +83,22 @@ function notFound(type: FindCoordinatorRequest['type'], key: string): ItemError 
 /** This broker's image may be behind, so only the controller can confirm that the topic does not exist. */
 export async function isCoordinatorAbsent(
   deps: BrokerDeps,
-  type: CoordinatorType,
+  spec: CoordinatorTopic,
   context: RequestContext,
 ): Promise<boolean> {
-  if (coordinatorTopic(deps, type) !== undefined) return false
-  const request = { ...creationOf(deps, type), validateOnly: true }
+  if (coordinatorTopic(deps, spec) !== undefined) return false
+  const request = { ...creationOf(deps, spec), validateOnly: true }
   const outcome = await forward(deps, 'create-topics', request, context)
   return outcome.ok && outcome.value.topics[0]?.error === undefined
 }
 
-/** The internal topic of a coordinator type, or undefined if it does not exist yet. */
+/** The internal topic of a coordinator, or undefined if it does not exist yet. */
 export function coordinatorTopic(
   { metadata }: BrokerDeps,
-  type: CoordinatorType,
+  { name }: CoordinatorTopic,
 ): TopicImage | undefined {
   const image = metadata.current()
-  const id = image.topicIds.get(topics[type].name)
+  const id = image.topicIds.get(name)
   return id === undefined ? undefined : image.topics.get(id)
 }
 
@@ -98,7 +113,7 @@ export function withAwaitedBrokers<T extends { readonly awaitedBrokers?: readonl
   listed: Outcome<T>,
 ): Outcome<T> {
   const { brokers } = deps.metadata.current()
-  const awaited = (coordinatorTopic(deps, type)?.partitions ?? []).flatMap(
+  const awaited = (coordinatorTopic(deps, coordinatorTopics[type])?.partitions ?? []).flatMap(
     ({ leader, replicas }) => {
       if (leader !== undefined) return []
       const down = replicas.filter((id) => brokers.get(id)?.isFenced !== false)
@@ -112,41 +127,38 @@ export function withAwaitedBrokers<T extends { readonly awaitedBrokers?: readonl
 /** Creates the topic and waits until it is in this broker's image. Another broker may create it concurrently. */
 export async function createCoordinatorTopic(
   deps: BrokerDeps,
-  type: CoordinatorType,
+  spec: CoordinatorTopic,
   context: RequestContext,
 ): Promise<TopicImage | Rejection> {
   const { metadata, ports } = deps
-  const { name } = topics[type]
-  const outcome = await forward(deps, 'create-topics', creationOf(deps, type), context)
+  const { name, stores } = spec
+  const outcome = await forward(deps, 'create-topics', creationOf(deps, spec), context)
   const error = outcome.ok ? outcome.value.topics[0]?.error : outcome
   if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') {
-    const message = `Cannot create the topic ${name}, which stores every ${type}: ${error.message}`
+    const message = `Cannot create the topic ${name}, which stores every ${stores}: ${error.message}`
     return reject('COORDINATOR_NOT_AVAILABLE', message)
   }
   const ms = context.deadlineAtMs - ports.clock.nowMs()
-  await metadata.published.until(() => coordinatorTopic(deps, type) !== undefined, {
+  await metadata.published.until(() => coordinatorTopic(deps, spec) !== undefined, {
     timeout: { clock: ports.clock, ms },
   })
   return (
-    coordinatorTopic(deps, type) ?? reject('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
+    coordinatorTopic(deps, spec) ?? reject('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
   )
 }
 
 function creationOf(
   { metadata, nodeConfig }: BrokerDeps,
-  type: CoordinatorType,
+  spec: CoordinatorTopic,
 ): CreateTopicsRequest {
   const { settings } = nodeConfig
-  const { name, keys } = topics[type]
-  const partitionCount = settings[`${keys}.num.partitions`]
-  const replicationFactor = settings[`${keys}.replication.factor`]
   return {
     topics: [
       {
-        name,
-        partitionCount,
+        name: spec.name,
+        partitionCount: spec.partitionCount(settings),
         replicationFactor: Math.min(
-          replicationFactor,
+          spec.replicationFactor(settings),
           countHosts(metadata.current().brokers.values()),
         ),
         configs: { 'cleanup.policy': 'compact', 'segment.bytes': '104857600' },

@@ -14,7 +14,7 @@ import { type RequestContext } from '../../../protocol/core/api/request-context.
 import { coordinatorPartition } from '../../coordinators/core/coordinator-partition.ts'
 import { type LeaderLookup } from '../../state-machine/leader-calls.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { coordinatorTopic } from './find-coordinator.ts'
+import { coordinatorTopics, coordinatorTopic } from './find-coordinator.ts'
 
 export type FollowedApi =
   | 'add-partitions-to-transaction'
@@ -48,7 +48,7 @@ export async function followCoordinator<A extends FollowedApi>(
   const first = await local
   if (first.ok || !isRetriable(first.code) || ownCodes.has(first.code)) return first
   const coordinator: LeaderLookup = () => {
-    const partitions = coordinatorTopic(deps, type)?.partitions
+    const partitions = coordinatorTopic(deps, coordinatorTopics[type])?.partitions
     return partitions?.[coordinatorPartition(key, partitions.length)]?.leader
   }
   const request = { ...call.request, followsCoordinator: undefined }

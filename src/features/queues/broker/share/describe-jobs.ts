@@ -9,7 +9,7 @@ import { type RequestContext } from '../../../../protocol/core/api/request-conte
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
 import { verifyCounts, verifyList } from './counts/verify-jobs.ts'
 import { originIdOf } from './origin-cache.ts'
-import { callShareCoordinator } from './share-storage.ts'
+import { shareCoordinatorTopic, callShareCoordinator } from './share-storage.ts'
 import { JobReader } from '../../core/coordinator/job-reader.ts'
 import { ShareStateMachine } from '../../core/coordinator/share-state-machine.ts'
 import { isCoordinatorAbsent } from '../../../../log/broker/handlers/find-coordinator.ts'
@@ -73,7 +73,7 @@ async function readJobs(
   request: DescribeJobsRequest,
   context: RequestContext,
 ): Promise<Outcome<DescribeJobsResponse>> {
-  if (await isCoordinatorAbsent(deps, 'share group', context)) {
+  if (await isCoordinatorAbsent(deps, shareCoordinatorTopic, context)) {
     const reader = new JobReader(
       new ShareStateMachine(),
       request.groupId,

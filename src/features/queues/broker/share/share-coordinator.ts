@@ -51,6 +51,7 @@ import { type CoordinatorRuntime } from '../../../../log/state-machine/coordinat
 import { type StateMachineSpec } from '../../../../log/state-machine/coordinator-shard.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
 import { coordinatorTopic } from '../../../../log/broker/handlers/find-coordinator.ts'
+import { shareCoordinatorTopic } from './share-storage.ts'
 
 /** The state machine that runs on each partition of `__share_group_state`. */
 export const shareStatePlan: StateMachineSpec<ShareStateMachine, ShareCoordinatorRecord> = {
@@ -106,7 +107,7 @@ export class ShareCoordinator {
     context: RequestContext & { readonly allowsStale?: boolean },
     decide: (states: ShareStateMachine) => Decision<ShareCoordinatorRecord, T>,
   ): Promise<Outcome<T>> {
-    const topic = coordinatorTopic(this.#deps, 'share group')
+    const topic = coordinatorTopic(this.#deps, shareCoordinatorTopic)
     if (topic === undefined)
       return reject('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
     const shard = this.#coordinator.shardFor(coordinatorPartition(groupId, topic.partitions.length))

@@ -33,7 +33,7 @@ import { coordinatorTopic } from '../../../../log/broker/handlers/find-coordinat
 import { LeaderShareGroup } from './leader-share-group.ts'
 import { LeaderSharePartition, readRetryMs } from './leader-share-partition.ts'
 import { originsOf } from './origin-cache.ts'
-import { shareStorage } from './share-storage.ts'
+import { shareCoordinatorTopic, shareStorage } from './share-storage.ts'
 
 /** After a disconnect, a member's locks expire this soon unless it renews them over another connection. */
 const reconnectGraceMs = 3000
@@ -96,7 +96,10 @@ export class SharePartitionManager {
     if (new Set(partitions.map(partitionKey)).size < partitions.length)
       return reject('INVALID_REQUEST', 'A share fetch must not list a partition twice.')
     // A job can be cancelled before any group has joined, and so before the topic for share state exists.
-    if (coordinatorTopic(this.#deps, 'share group') === undefined && partitions.some(hasDiscard)) {
+    if (
+      coordinatorTopic(this.#deps, shareCoordinatorTopic) === undefined &&
+      partitions.some(hasDiscard)
+    ) {
       const unprepared = await shareStorage(this.#deps).prepare(context)
       if (unprepared !== undefined) return unprepared
     }

@@ -11,6 +11,7 @@ import { type LeaderLookup } from '../../../../log/state-machine/leader-calls.ts
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
 import { fetchOffsetBounds } from '../../../../log/broker/group-positions.ts'
 import {
+  type CoordinatorTopic,
   coordinatorTopic,
   createCoordinatorTopic,
 } from '../../../../log/broker/handlers/find-coordinator.ts'
@@ -20,6 +21,13 @@ type ShareCoordinatorApi =
   | 'save-share-state'
   | 'reset-share-state'
   | 'read-jobs'
+
+export const shareCoordinatorTopic: CoordinatorTopic = {
+  name: shareStateTopic,
+  stores: 'share group',
+  partitionCount: (settings) => settings['share.coordinator.state.topic.num.partitions'],
+  replicationFactor: (settings) => settings['share.coordinator.state.topic.replication.factor'],
+}
 
 /** How long a request is retried. This covers an election, and ends before the client's own request times out. */
 const timeoutMs = 4000
@@ -33,7 +41,7 @@ export async function callShareCoordinator<A extends ShareCoordinatorApi>(
 ): Promise<Outcome<Apis[A]['response']>> {
   const deadlineAtMs = Math.min(untilMs, deps.ports.clock.nowMs() + timeoutMs)
   const coordinator: LeaderLookup = () => {
-    const partitions = coordinatorTopic(deps, 'share group')?.partitions
+    const partitions = coordinatorTopic(deps, shareCoordinatorTopic)?.partitions
     return partitions?.[coordinatorPartition(groupId, partitions.length)]?.leader
   }
   const outcome = await deps.leaderCalls.call(coordinator, newCall, { deadlineAtMs })
@@ -50,8 +58,8 @@ export async function callShareCoordinator<A extends ShareCoordinatorApi>(
 export function shareStorage(deps: BrokerDeps): ShareStorage {
   return {
     prepare: async (context) => {
-      if (coordinatorTopic(deps, 'share group') !== undefined) return undefined
-      const created = await createCoordinatorTopic(deps, 'share group', context)
+      if (coordinatorTopic(deps, shareCoordinatorTopic) !== undefined) return undefined
+      const created = await createCoordinatorTopic(deps, shareCoordinatorTopic, context)
       return 'id' in created ? undefined : created
     },
     reset: async (request, { deadlineAtMs }) => {

@@ -3,10 +3,10 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { present } from '../../../../src/base/assert.ts'
-import { settings } from '../../../../src/config/settings.ts'
-import { parseSecretReference } from '../../../../src/protocol/core/security/secret-reference.ts'
-import { systemSecrets } from '../../../../src/host/system/security/system-secrets.ts'
+import { present } from '../../../../../src/base/assert.ts'
+import { settings } from '../../../../../src/config/settings.ts'
+import { parseSecretReference } from '../../../../../src/protocol/core/security/secret-reference.ts'
+import { systemSecrets } from '../../../../../src/features/mirrors/host/system-secrets.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'sluice-secrets-'))
 const allowed = join(dir, 'allowed')
