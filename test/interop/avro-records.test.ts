@@ -6,7 +6,7 @@ import { inspect, isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { branchName } from '../../src/features/schemas/core/avro/types.ts'
-import { SchemaError } from '../../src/features/schemas/core/limits.ts'
+import { SchemaError } from '../../src/base/step-budget.ts'
 import {
   type AvroCase,
   avroCases,

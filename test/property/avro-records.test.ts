@@ -6,7 +6,7 @@ import avsc from 'avsc'
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../src/base/random.ts'
 import { checkSchema } from '../../src/features/schemas/core/checker.ts'
-import { SchemaError } from '../../src/features/schemas/core/limits.ts'
+import { SchemaError } from '../../src/base/step-budget.ts'
 import {
   avroCases,
   jsonCodec,

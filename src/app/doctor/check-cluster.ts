@@ -17,7 +17,7 @@ import {
   type HealthReports,
   hungDiskAdvice,
 } from './check-duties.ts'
-import { type StoreDirectory } from '../../features/tiered-storage/cli/check-object-store.ts'
+import { type StoreDirectory } from './check-object-store.ts'
 import { note, bad, type Finding, ok } from './finding.ts'
 import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
 import { checkDemotions, describeStandbys, standbyIds } from './check-demotions.ts'

@@ -9,11 +9,8 @@ import {
   dutyConditions,
   type HealthProblem,
 } from '../../protocol/core/api/health.ts'
-import { summarizeNames } from '../../features/mirrors/core/names.ts'
-import {
-  checkObjectStore,
-  type StoreDirectory,
-} from '../../features/tiered-storage/cli/check-object-store.ts'
+import { summarizeNames } from '../../base/counted.ts'
+import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, note, ok } from './finding.ts'
 import { formatDuration } from './format-units.ts'
 

@@ -1,5 +1,5 @@
 /** Decodes the keys and values of listed scheduled and dead-letter records with their schemas, for the CLI and the console. */
-import { StepBudget } from '../../features/schemas/core/limits.ts'
+import { StepBudget } from '../../base/step-budget.ts'
 import { schemaIdAt } from '../../protocol/core/record/schema-id.ts'
 import { type Client } from '../sdk/client.ts'
 import { type ReadableValue } from '../sdk/readable-records.ts'

@@ -1,6 +1,6 @@
 /** Converts keys and values between their schema registry encoding and JSON, for the CLI and the console. */
 import { RecentMap } from '../../base/recent-map.ts'
-import { type StepBudget } from '../../features/schemas/core/limits.ts'
+import { type StepBudget } from '../../base/step-budget.ts'
 import { schemaIdAt } from '../../protocol/core/record/schema-id.ts'
 import {
   recordJson,

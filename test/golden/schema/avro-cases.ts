@@ -12,7 +12,7 @@ import {
   branchName,
   type LogicalType,
 } from '../../../src/features/schemas/core/avro/types.ts'
-import { StepBudget } from '../../../src/features/schemas/core/limits.ts'
+import { StepBudget } from '../../../src/base/step-budget.ts'
 import { avroCodec } from '../../../src/features/schemas/host/avro-codec.ts'
 import { recordJson, type RecordJson } from '../../../src/features/schemas/host/record-json.ts'
 import { avroPairs, ourVerdict } from './avro-pairs.ts'

@@ -3,7 +3,7 @@ import { present } from '../../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
 import { avroIncompatibilities } from '../../../src/features/schemas/core/avro/compatibility.ts'
 import { parseAvro } from '../../../src/features/schemas/core/avro/parse.ts'
-import { StepBudget, SchemaError } from '../../../src/features/schemas/core/limits.ts'
+import { StepBudget, SchemaError } from '../../../src/base/step-budget.ts'
 
 export interface AvroPair {
   readonly reader: string

@@ -9,9 +9,9 @@ import { type EncodeRequest } from '../../../src/features/tables/core/rows/reque
 import {
   type Field,
   type IcebergType,
-  primitiveKinds,
   withTombstones,
 } from '../../../src/features/tables/core/schema.ts'
+import { primitiveKinds } from '../../../src/features/schemas/core/rows/cells.ts'
 import {
   batchOf,
   encodeAll,

@@ -1,12 +1,12 @@
 /** Encodes records as a table's writer does, and shows rows in a form that tests can compare and print. */
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../src/base/id.ts'
-import { cellsOf } from '../../../src/features/tables/core/rows/record-reader.ts'
+import { cellsOf } from '../../../src/features/schemas/core/rows/record-reader.ts'
 import {
-  type Cell,
   type EncodedFile,
   type EncodeRequest,
 } from '../../../src/features/tables/core/rows/requests.ts'
+import { type Cell } from '../../../src/features/schemas/core/rows/cells.ts'
 import {
   type IcebergType,
   initialSchema,

@@ -8,7 +8,7 @@ import {
 } from '../../../protocol/http/core/operator-views.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
-import { checkObjectStore } from '../../../features/tiered-storage/cli/check-object-store.ts'
+import { checkObjectStore } from '../../doctor/check-object-store.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { mirrorNotes, mirrorProgress } from '../../../features/mirrors/admin/mirror-status.ts'
 import { logDirDetailOf } from '../../../client/admin/cluster-details.ts'

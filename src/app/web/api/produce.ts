@@ -2,7 +2,7 @@
 import { utf8 } from '../../../base/bytes.ts'
 import { counted } from '../../../base/counted.ts'
 import { type RecordHeader } from '../../../protocol/core/record/batch-writer.ts'
-import { parseJson, printJson } from '../../../features/schemas/core/json-value.ts'
+import { parseJson, printJson } from '../../../base/json-value.ts'
 import { subjectOf } from '../../../features/schemas/core/wire-format.ts'
 import { schemaIdAt } from '../../../protocol/core/record/schema-id.ts'
 import { commandLine, shellWord } from '../../../base/command-line.ts'

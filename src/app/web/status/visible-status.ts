@@ -33,7 +33,7 @@ import {
 } from '../../../protocol/http/core/views.ts'
 import { tasksOf } from '../../../client/admin/group-admin.ts'
 import { standbyIds } from '../../doctor/check-demotions.ts'
-import { type StoreDirectory } from '../../../features/tiered-storage/cli/check-object-store.ts'
+import { type StoreDirectory } from '../../doctor/check-object-store.ts'
 import { clusterOf, type VisibleTopic, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { brokerStateOf } from '../../operations/node-status.ts'

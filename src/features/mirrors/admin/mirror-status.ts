@@ -1,6 +1,6 @@
 /** The progress of mirrors and the conditions that need attention, for `sluice mirror` and the HTTP API. */
 import { type MirrorPartitionStatus, type MirrorStatus } from '../core/api/mirrors.ts'
-import { summarizeNames } from '../core/names.ts'
+import { summarizeNames } from '../../../base/counted.ts'
 import { rateText } from '../../../app/doctor/format-units.ts'
 
 /** A topic is shown with the first of these states that any of its partitions has. */

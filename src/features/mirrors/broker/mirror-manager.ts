@@ -23,8 +23,8 @@ import {
   unmatchedTopicWarnings,
   parseSelection,
   rejectUnmatchable,
-  summarizeNames,
 } from '../core/names.ts'
+import { summarizeNames } from '../../../base/counted.ts'
 import { rejectInvalidOauthOptions } from '../../../cluster/metadata/core/mirror-oauth-options.ts'
 import { rejectMisplacedReference } from '../core/secret-references.ts'
 import { abortedTransactionsOf, mirrorStatus, type SourceEnds } from '../core/status.ts'

@@ -2,7 +2,7 @@
  * The checks of `sluice doctor migrate`: which settings, sizes and features of a source cluster would not work in
  * Sluice, or would not be migrated.
  */
-import { summarizeNames } from '../core/names.ts'
+import { summarizeNames } from '../../../base/counted.ts'
 import { type SourcePartition } from '../broker/source-cluster.ts'
 import { type SourceScan } from '../broker/source-scan.ts'
 import { bad, type Finding, ok } from '../../../app/doctor/finding.ts'

@@ -2,7 +2,7 @@
  * The problems of a mirror after which consumers would not resume where they stopped. A mirror's status reports
  * problems as strings, so the brokers that write these and the clients that recognize them share this module.
  */
-import { summarizeNames } from './names.ts'
+import { summarizeNames } from '../../../base/counted.ts'
 
 const shareGroupsPrefix = 'Share groups commit no offsets, so their positions are not copied: '
 

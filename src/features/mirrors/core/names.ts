@@ -128,9 +128,3 @@ function splitPatterns(patterns: string): readonly string[] {
     .map((each) => each.trim())
     .filter((each) => each !== '')
 }
-
-/** Lists the first few names and counts the rest, for use in a message. */
-export function summarizeNames(names: readonly string[], countMax = 5): string {
-  const more = names.length > countMax ? ` and ${names.length - countMax} more` : ''
-  return `${names.slice(0, countMax).join(', ')}${more}`
-}

@@ -4,7 +4,7 @@
  * the topic's subject. Keys are handled the same way.
  */
 import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
-import { SchemaError } from '../core/limits.ts'
+import { SchemaError } from '../../../base/step-budget.ts'
 import {
   isObject,
   type Json,
@@ -12,7 +12,7 @@ import {
   type JsonObject,
   parseJson,
   printJson,
-} from '../core/json-value.ts'
+} from '../../../base/json-value.ts'
 import { SluiceError, sluiceErrorOf } from '../../../client/errors.ts'
 import { type Client } from '../../../app/sdk/client.ts'
 import { ReadableRecords, type ReadableValue } from '../../../app/sdk/readable-records.ts'

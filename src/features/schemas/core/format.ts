@@ -3,7 +3,7 @@
  * table of formats.
  */
 import { type SchemaImport } from './api/schemas.ts'
-import { type StepBudget } from './limits.ts'
+import { type StepBudget } from '../../../base/step-budget.ts'
 
 /** A schema's text and the texts that it references. Each import is listed after its own imports. */
 export interface SchemaSource {

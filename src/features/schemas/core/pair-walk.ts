@@ -2,7 +2,7 @@
  * Traverses a reader schema and a writer schema in parallel, and compares each pair of types once. A pair that is
  * reached again while it is being compared is assumed to be compatible, so that recursive types terminate.
  */
-import { type StepBudget } from './limits.ts'
+import { type StepBudget } from '../../../base/step-budget.ts'
 import { type Incompatibility } from './format.ts'
 
 /**

@@ -3,7 +3,7 @@
  * For Protobuf, message indexes follow, which identify the message type within its file.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
-import { depthMax } from './limits.ts'
+import { depthMax } from '../../../base/step-budget.ts'
 import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
 
 /** The subject for a topic's keys or values, as in Confluent's `TopicNameStrategy`. */

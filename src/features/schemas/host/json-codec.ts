@@ -1,7 +1,7 @@
 /** The JSON Schema codec, which writes JSON after the schema ID, and value validation with `ajv`. */
 import type { Ajv, ErrorObject } from 'ajv'
 import { type SchemaImport } from '../core/api/schemas.ts'
-import { parseDecimal, unscaledAt } from '../core/avro/decimal.ts'
+import { parseDecimal, unscaledAt } from '../../../base/decimal.ts'
 import { bundleOf } from '../core/json/bundle.ts'
 import { parseJsonSchema } from '../core/json/parse.ts'
 import { regExpOf } from '../core/json/pattern.ts'

@@ -5,7 +5,8 @@
  */
 import type { DescExtension, DescField, DescMessage, Registry } from '@bufbuild/protobuf'
 import { ByteReader, MalformedBytesError, textOf } from '../../../base/bytes.ts'
-import { type StepBudget, stepsOfName } from '../core/limits.ts'
+import { stepsOfName } from '../core/limits.ts'
+import { type StepBudget } from '../../../base/step-budget.ts'
 import { protobufLibrary } from './protobuf-library.ts'
 
 const wire = {

@@ -4,7 +4,7 @@
  * February 30 into March.
  */
 import type { DescField, DescMessage, Registry } from '@bufbuild/protobuf'
-import { parseDecimal, unscaledAt } from '../core/avro/decimal.ts'
+import { parseDecimal, unscaledAt } from '../../../base/decimal.ts'
 import {
   formatJson,
   isList,
@@ -13,7 +13,7 @@ import {
   JsonNumber,
   parseJson,
   printJson,
-} from '../core/json-value.ts'
+} from '../../../base/json-value.ts'
 import { scalarNames } from '../core/protobuf/file.ts'
 import { formatMismatch } from './mismatch.ts'
 import { protobufLibrary } from './protobuf-library.ts'

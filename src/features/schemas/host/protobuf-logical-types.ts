@@ -10,7 +10,7 @@ import {
   parseDecimal,
   unscaledBytes,
   unscaledOf,
-} from '../core/avro/decimal.ts'
+} from '../../../base/decimal.ts'
 import {
   formatTime,
   formatTimestamp,

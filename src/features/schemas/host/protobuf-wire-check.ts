@@ -5,7 +5,7 @@
 import type { DescField, DescMessage } from '@bufbuild/protobuf'
 import { isUtf8 } from 'node:buffer'
 import { ByteReader, MalformedBytesError } from '../../../base/bytes.ts'
-import { depthMax } from '../core/limits.ts'
+import { depthMax } from '../../../base/step-budget.ts'
 import { scalarNames } from '../core/protobuf/file.ts'
 import { type Mismatch, prefixPath } from './mismatch.ts'
 

@@ -3,7 +3,7 @@
  * that a record can be resent.
  */
 import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { StepBudget } from '../core/limits.ts'
+import { StepBudget } from '../../../base/step-budget.ts'
 import { type JsonBytes, type RecordView } from '../../../protocol/http/core/views.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type ReadableValue } from '../../../app/sdk/readable-records.ts'

@@ -3,18 +3,29 @@
  * versions: columns are appended or widened, and never removed, renamed or reordered. So every change is legal in
  * Iceberg, and versions can arrive in any order.
  */
-import { SchemaError, type StepBudget } from '../../schemas/core/limits.ts'
+import { SchemaError, type StepBudget } from '../../../base/step-budget.ts'
 import { columnNameOf, keysOf, keysToStore, matchColumns, reservedName } from './column-matching.ts'
-import { aliasCountMax, columnCountMax, fieldNameLengthMax } from './rows/limits.ts'
-import { cellsOf, type SourceField, type SourceType, type TextType } from './rows/record-reader.ts'
-import { type Cell, InexactCell, type Row } from './rows/requests.ts'
+import { aliasCountMax } from './rows/limits.ts'
+import {
+  cellsOf,
+  type SourceField,
+  type SourceType,
+  type TextType,
+} from '../../schemas/core/rows/record-reader.ts'
+import {
+  type Cell,
+  InexactCell,
+  type Row,
+  type PrimitiveType,
+  columnCountMax,
+  fieldNameLengthMax,
+} from '../../schemas/core/rows/cells.ts'
 import {
   builtInColumns,
   type Field,
   type IcebergType,
   keyFieldsColumn,
   lastColumnId,
-  type PrimitiveType,
   type TableSchema,
 } from './schema.ts'
 

@@ -1,13 +1,8 @@
 /** Converts a table schema to and from the JSON of Iceberg's table metadata and manifests. The round trip is exact. */
-import { parseJson, stringsOf } from '../../schemas/core/json-value.ts'
-import { SchemaError } from '../../schemas/core/limits.ts'
-import {
-  type Field,
-  formatType,
-  type IcebergType,
-  primitiveKinds,
-  type TableSchema,
-} from './schema.ts'
+import { parseJson, stringsOf } from '../../../base/json-value.ts'
+import { SchemaError } from '../../../base/step-budget.ts'
+import { type Field, formatType, type IcebergType, type TableSchema } from './schema.ts'
+import { primitiveKinds } from '../../schemas/core/rows/cells.ts'
 
 const sourcePrefix = 'Source fields: '
 

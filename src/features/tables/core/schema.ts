@@ -2,24 +2,7 @@
  * Iceberg's type model, limited to the types that Sluice writes, and the columns that every table has. A schema is plain
  * data. No change reuses a field ID, and only a rebuild with another key type replaces a field.
  */
-
-/** Timestamps count microseconds. `time` and `uuid` are left out, because Spark cannot read them. */
-export const primitiveKinds = [
-  'boolean',
-  'int',
-  'long',
-  'float',
-  'double',
-  'date',
-  'timestamp',
-  'timestamptz',
-  'string',
-  'binary',
-] as const
-
-export type PrimitiveType =
-  | { readonly kind: (typeof primitiveKinds)[number] }
-  | { readonly kind: 'decimal'; readonly precision: number; readonly scale: number }
+import { type PrimitiveType } from '../../schemas/core/rows/cells.ts'
 
 /** Every field, list element and map value is optional. A map's key is required. */
 export type IcebergType =

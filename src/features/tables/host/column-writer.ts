@@ -10,7 +10,7 @@ import { snappyCompress } from 'hyparquet-writer/src/snappy.js'
 import { freeBuffer } from '../../../base/buffer-refcount.ts'
 import { assert, present } from '../../../base/assert.ts'
 import { isWide } from '../core/rows/columns.ts'
-import { type Cell } from '../core/rows/requests.ts'
+import { type Cell } from '../../schemas/core/rows/cells.ts'
 import { type Leaf } from './parquet-schema.ts'
 import { type Chunk, type ChunkStatistics, comparedBytes, statisticsOf } from './statistics.ts'
 

@@ -6,7 +6,7 @@ import type { ColumnMetaData } from 'hyparquet'
 import { unconvertMinMax } from 'hyparquet-writer/src/unconvert.js'
 import { compareBytes } from '../../../base/bytes.ts'
 import { type ColumnMetrics } from '../core/rows/requests.ts'
-import { unscaledBytes, unscaledOf } from '../../schemas/core/avro/decimal.ts'
+import { unscaledBytes, unscaledOf } from '../../../base/decimal.ts'
 import { type Leaf } from './parquet-schema.ts'
 
 /** A string's bound is its UTF-8, which is ordered by code point. */

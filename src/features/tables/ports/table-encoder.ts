@@ -8,8 +8,8 @@ import {
   type EncodeRequest,
   type EncodeResult,
   type MergeRequest,
-  type Row,
 } from '../core/rows/requests.ts'
+import { type Row } from '../../schemas/core/rows/cells.ts'
 import { type TableSchema } from '../core/schema.ts'
 
 /**

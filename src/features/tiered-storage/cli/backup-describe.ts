@@ -1,6 +1,6 @@
 /** `sluice backup describe`: lists the contents of one restore point. It needs no running cluster. */
 import { type Command } from 'commander'
-import { summarizeNames } from '../../mirrors/core/names.ts'
+import { summarizeNames } from '../../../base/counted.ts'
 import { nativeCompressor } from '../../../host/compression/codecs.ts'
 import { type PointContents, pointContents } from '../restore/point-contents.ts'
 import { formatBytes } from '../../../app/doctor/format-units.ts'

@@ -1,7 +1,7 @@
 /** `sluice backup status`: shows the restore points in an object store. It needs no running cluster. */
 import { type Command } from 'commander'
 import { hasUserTopics } from '../core/backup/restore-point.ts'
-import { summarizeNames } from '../../mirrors/core/names.ts'
+import { summarizeNames } from '../../../base/counted.ts'
 import { type FoundSeries } from '../restore/point-reader.ts'
 import { formatBytes, formatDuration } from '../../../app/doctor/format-units.ts'
 import { CommandError } from '../../../app/operations/failure.ts'

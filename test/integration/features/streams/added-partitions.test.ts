@@ -1,6 +1,6 @@
 /** A running application reads the partitions that are added to its inputs, or stops and says why. */
 import { expect, test } from 'vitest'
-import { explainAddedPartitions } from '../../../../src/app/operations/added-partitions.ts'
+import { explainAddedPartitions } from '../../../../src/features/streams/cli/added-partitions.ts'
 import { windows } from '../../../../src/features/streams/sdk/index.ts'
 import { appFixture, type Define, numbers, pairs, rowsOf } from './app-fixture.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'

@@ -1,6 +1,6 @@
 /** Reads a table from the simulated object store as a query engine would, starting at its pointer. */
 import { textOf } from '../../../../src/base/bytes.ts'
-import { type Row } from '../../../../src/features/tables/core/rows/requests.ts'
+import { type Row } from '../../../../src/features/schemas/core/rows/cells.ts'
 import { metadataPathOf, pointerPath } from '../../../../src/features/tables/core/table/layout.ts'
 import {
   decodeManifestList,

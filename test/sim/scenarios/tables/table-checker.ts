@@ -6,7 +6,7 @@
  * - I3: epochs never go back, and the first write of an epoch changes no rows and no offsets.
  * - I4: every file that a retained snapshot references exists.
  */
-import { type Row } from '../../../../src/features/tables/core/rows/requests.ts'
+import { type Row } from '../../../../src/features/schemas/core/rows/cells.ts'
 import { builtInColumns } from '../../../../src/features/tables/core/schema.ts'
 import { pointerPath } from '../../../../src/features/tables/core/table/layout.ts'
 import {

@@ -1,6 +1,6 @@
 /** `sluice logdirs erase`: makes every broker erase its deleted records now, and names the replicas that did not. */
 import { type Command } from 'commander'
-import { summarizeNames } from '../../../../features/mirrors/core/names.ts'
+import { summarizeNames } from '../../../../base/counted.ts'
 import { CommandError, describeFailure, exitStatus } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import {

@@ -5,7 +5,7 @@
 import { isUtf8 } from 'node:buffer'
 import { counted } from '../../../../base/counted.ts'
 import { repeated } from '../../../../base/repeated.ts'
-import { quoted } from '../../../../features/schemas/core/limits.ts'
+import { quoted } from '../../../../base/step-budget.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { type CsvDialect, CsvParser, type CsvRow, isBlank, quotedCells } from './csv-parser.ts'
 import { isEscapedFormula } from './csv-formulas.ts'

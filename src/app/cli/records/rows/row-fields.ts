@@ -1,5 +1,5 @@
 /** Looks up the fields of a row, and converts them: a CSV cell to its type, and a field to a timestamp. Nothing is guessed. */
-import { parseDecimal } from '../../../../features/schemas/core/avro/decimal.ts'
+import { parseDecimal } from '../../../../base/decimal.ts'
 import {
   formatJson,
   isObject,
@@ -7,8 +7,8 @@ import {
   JsonNumber,
   parseJson,
   printJson,
-} from '../../../../features/schemas/core/json-value.ts'
-import { SchemaError } from '../../../../features/schemas/core/limits.ts'
+} from '../../../../base/json-value.ts'
+import { SchemaError } from '../../../../base/step-budget.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { parseTime } from '../../../operations/times.ts'
 import { type RowInputOptions } from './row-options.ts'

@@ -10,8 +10,8 @@ import {
   type JsonObject,
   parseJson,
   printJson,
-} from '../../../../features/schemas/core/json-value.ts'
-import { quoted, SchemaError } from '../../../../features/schemas/core/limits.ts'
+} from '../../../../base/json-value.ts'
+import { quoted, SchemaError } from '../../../../base/step-budget.ts'
 import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { CommandError } from '../../../operations/failure.ts'

@@ -1,11 +1,6 @@
 /** Prints records as CSV or JSON Lines. No field is left out silently, and by default a spreadsheet evaluates no cell. */
-import {
-  isObject,
-  type Json,
-  type JsonObject,
-  printJson,
-} from '../../../../features/schemas/core/json-value.ts'
-import { quoted } from '../../../../features/schemas/core/limits.ts'
+import { isObject, type Json, type JsonObject, printJson } from '../../../../base/json-value.ts'
+import { quoted } from '../../../../base/step-budget.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { jsonBytes, jsonHeaders, type PrintableRecord } from '../../../operations/json-record.ts'
 import { type SchemaLines } from '../../../../features/schemas/cli/schema-lines.ts'

@@ -3,7 +3,7 @@
  * end, and throws `MalformedBytesError` instead of returning a value that no writer can have meant.
  */
 import { MalformedBytesError, textOf, utf8 } from '../../../../base/bytes.ts'
-import { type StepBudget } from '../limits.ts'
+import { type StepBudget } from '../../../../base/step-budget.ts'
 
 /** Maximum number of array items in one record that take no bytes, such as nulls. */
 const emptyItemCountMax = 10_000_000

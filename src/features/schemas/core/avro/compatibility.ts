@@ -2,7 +2,7 @@
  * Checks whether a reader's Avro schema can read all data written with a writer's schema, and reports where it cannot.
  * It follows "Schema Resolution" in Avro 1.12 and gives the same verdicts as Avro's `SchemaCompatibility` class.
  */
-import { type StepBudget } from '../limits.ts'
+import { type StepBudget } from '../../../../base/step-budget.ts'
 import { type Incompatibility } from '../format.ts'
 import { incompatible, PairWalk, within } from '../pair-walk.ts'
 import { isPromotable, matchingFields, namesMatch } from './resolution.ts'

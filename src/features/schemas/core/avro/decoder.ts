@@ -3,7 +3,7 @@
  * says how values are represented: as JSON (`values.ts`) or as JavaScript values (the SDK).
  */
 import { MalformedBytesError } from '../../../../base/bytes.ts'
-import { SchemaError } from '../limits.ts'
+import { SchemaError } from '../../../../base/step-budget.ts'
 import { AvroInput } from './binary.ts'
 import { defaultBytes } from './json-encoder.ts'
 import { matchingBranch, matchingFields, namesResolve } from './resolution.ts'

@@ -12,7 +12,7 @@ import {
   type JsonObject,
   printJson,
   stringsOf,
-} from '../json-value.ts'
+} from '../../../../base/json-value.ts'
 import { parseAvroJson } from './parse.ts'
 import { fullName, namespaceOf, primitives } from './types.ts'
 

@@ -2,10 +2,10 @@
  * Encodes JSON as Avro: the input of the CLI and the console, and the defaults in a schema. The input is untrusted and
  * can be encoded inside a broker, so every step is charged to the output's budget.
  */
-import { formatJson, isObject, type Json, JsonNumber } from '../json-value.ts'
-import { quoted, SchemaError, StepBudget } from '../limits.ts'
+import { formatJson, isObject, type Json, JsonNumber } from '../../../../base/json-value.ts'
+import { quoted, SchemaError, StepBudget } from '../../../../base/step-budget.ts'
 import { AvroOutput } from './binary.ts'
-import { parseDecimal, unscaledAt } from './decimal.ts'
+import { parseDecimal, unscaledAt } from '../../../../base/decimal.ts'
 import {
   type AvroMismatch,
   type Encoder,

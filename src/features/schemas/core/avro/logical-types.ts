@@ -4,7 +4,7 @@
  */
 import { isBytes } from '../../../../base/builtin-types.ts'
 import { MalformedBytesError } from '../../../../base/bytes.ts'
-import { isObject, type Json, JsonNumber, type JsonObject } from '../json-value.ts'
+import { isObject, type Json, JsonNumber, type JsonObject } from '../../../../base/json-value.ts'
 import { AvroInput, AvroOutput } from './binary.ts'
 import {
   type Decimal,
@@ -14,7 +14,7 @@ import {
   unscaledAt,
   unscaledBytes,
   unscaledOf,
-} from './decimal.ts'
+} from '../../../../base/decimal.ts'
 import {
   formatDate,
   formatTime,

@@ -1,5 +1,5 @@
 /** Parses and validates an Avro schema, following "Schema Declaration" and "Names" in the Avro 1.12 specification. */
-import { type StepBudget, quoted, SchemaError } from '../limits.ts'
+import { type StepBudget, quoted, SchemaError } from '../../../../base/step-budget.ts'
 import { type SchemaSource } from '../format.ts'
 import {
   isList,
@@ -10,7 +10,7 @@ import {
   parseJson,
   formatJson,
   stringsOf,
-} from '../json-value.ts'
+} from '../../../../base/json-value.ts'
 import { withLogicalType } from './logical-types.ts'
 import {
   type AvroField,

@@ -4,7 +4,7 @@
  */
 import { MalformedBytesError } from '../../../../base/bytes.ts'
 import { type AvroInput } from './binary.ts'
-import { unscaledAt } from './decimal.ts'
+import { unscaledAt } from '../../../../base/decimal.ts'
 import { integerDatum, isDecimal, logicalDatum, logicalText } from './logical-types.ts'
 import { isPromotable, namesResolve } from './resolution.ts'
 import { type AvroEnum, type AvroType, type Datum, formatType, type LogicalType } from './types.ts'

@@ -2,7 +2,7 @@
  * Converts Avro's dates, times and timestamps to and from ISO 8601. It covers every value of a long, which `Date` does
  * not. A time or timestamp is a count of units, where one unit is `10^-scale` seconds.
  */
-import { formatDecimal, unscaledAt } from './decimal.ts'
+import { formatDecimal, unscaledAt } from '../../../../base/decimal.ts'
 
 const dayMs = 86_400_000
 /** The Gregorian calendar repeats after 400 years, so `Date` only has to handle one such cycle. */

@@ -1,7 +1,7 @@
 /**
  * The types of a parsed Avro schema. Every reference to a named type is the same object, so the graph can have cycles.
  */
-import { type Json } from '../json-value.ts'
+import { type Json } from '../../../../base/json-value.ts'
 
 export const primitives = [
   'null',

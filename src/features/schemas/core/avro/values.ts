@@ -7,8 +7,9 @@
  * accepted as input.
  */
 import { isBytes } from '../../../../base/builtin-types.ts'
-import { isObject, type Json, JsonNumber } from '../json-value.ts'
-import { SchemaError, StepBudget, stepsOfName } from '../limits.ts'
+import { isObject, type Json, JsonNumber } from '../../../../base/json-value.ts'
+import { stepsOfName } from '../limits.ts'
+import { SchemaError, StepBudget } from '../../../../base/step-budget.ts'
 import { AvroInput, AvroOutput, hasLengthPrefix } from './binary.ts'
 import { avroDecoder, avroPartDecoder, type Decoder, type DecoderModel } from './decoder.ts'
 import {

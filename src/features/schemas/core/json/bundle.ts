@@ -11,8 +11,8 @@ import {
   type JsonObject,
   printJson,
   stringsOf,
-} from '../json-value.ts'
-import { quoted, SchemaError } from '../limits.ts'
+} from '../../../../base/json-value.ts'
+import { quoted, SchemaError } from '../../../../base/step-budget.ts'
 import {
   isSchema,
   type JsonDocument,

@@ -3,7 +3,7 @@
  * undecidable in general, so this file implements the rules that Confluent documents for its registry and reports any
  * other change as undetermined. Like Confluent, it treats `oneOf` as `anyOf` and `format` as an annotation.
  */
-import { type StepBudget } from '../limits.ts'
+import { type StepBudget } from '../../../../base/step-budget.ts'
 import { type Incompatibility } from '../format.ts'
 import {
   isList,
@@ -15,7 +15,7 @@ import {
   printJson,
   formatJson,
   stringsOf,
-} from '../json-value.ts'
+} from '../../../../base/json-value.ts'
 import { incompatible, PairWalk, undetermined, within } from '../pair-walk.ts'
 import { arrays, objects } from './containers.ts'
 import { numbers, strings } from './limits.ts'

@@ -4,7 +4,13 @@
  * under that name.
  */
 import { type Incompatibility } from '../format.ts'
-import { isList, isObject, type Json, type JsonObject, stringsOf } from '../json-value.ts'
+import {
+  isList,
+  isObject,
+  type Json,
+  type JsonObject,
+  stringsOf,
+} from '../../../../base/json-value.ts'
 import { incompatible, type PairWalk, undetermined, within } from '../pair-walk.ts'
 import { counts, stricter } from './limits.ts'
 import { isSchema, type JsonSchema } from './parse.ts'

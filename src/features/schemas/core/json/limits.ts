@@ -3,7 +3,7 @@
  * `minimum` and `maxLength`. A reader may only relax them.
  */
 import { type Incompatibility } from '../format.ts'
-import { JsonNumber, type JsonObject, formatJson } from '../json-value.ts'
+import { JsonNumber, type JsonObject, formatJson } from '../../../../base/json-value.ts'
 import { incompatible } from '../pair-walk.ts'
 
 type Pair = Readonly<Record<'reader' | 'writer', JsonObject>>

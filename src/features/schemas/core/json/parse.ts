@@ -2,7 +2,7 @@
  * Parses JSON Schema drafts 4 to 2020-12, to the extent that the compatibility check needs. A `$ref` resolves within
  * the same document or to a schema in the references. It is never fetched from its URL.
  */
-import { SchemaError } from '../limits.ts'
+import { SchemaError } from '../../../../base/step-budget.ts'
 import { type SchemaForms, type SchemaSource } from '../format.ts'
 import {
   isList,
@@ -13,7 +13,7 @@ import {
   parseJson,
   printJson,
   formatJson,
-} from '../json-value.ts'
+} from '../../../../base/json-value.ts'
 import { type References, resolveReferences } from './references.ts'
 
 /** `true` accepts every value, and `false` accepts none. */

@@ -2,7 +2,7 @@
  * Compiles the regular expression of a `pattern` or `patternProperties`. JSON Schema recommends ECMAScript's syntax in
  * Unicode mode, but many schemas were written for the more lenient engines of Java and Python.
  */
-import { quoted, SchemaError } from '../limits.ts'
+import { quoted, SchemaError } from '../../../../base/step-budget.ts'
 
 /** Java's POSIX classes, as the contents of a character class. */
 const posixClasses: Readonly<Record<string, string>> = {

@@ -2,8 +2,8 @@
  * Resolves the references of a JSON Schema, for the compatibility check and for validation. A reference is resolved
  * against its base URI (RFC 3986). If that finds nothing, it is matched with the names of the referenced schemas.
  */
-import { isObject, itemsOf, type Json, type JsonObject } from '../json-value.ts'
-import { quoted, SchemaError } from '../limits.ts'
+import { isObject, itemsOf, type Json, type JsonObject } from '../../../../base/json-value.ts'
+import { quoted, SchemaError } from '../../../../base/step-budget.ts'
 
 type Schema = JsonObject | boolean
 

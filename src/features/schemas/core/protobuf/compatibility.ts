@@ -3,7 +3,7 @@
  * documents for its registry, based on "Updating A Message Type" in the Protobuf guide. A change to extensions is
  * reported as undetermined.
  */
-import { type StepBudget } from '../limits.ts'
+import { type StepBudget } from '../../../../base/step-budget.ts'
 import { type Incompatibility } from '../format.ts'
 import { incompatible, undetermined, within } from '../pair-walk.ts'
 import { type ProtoField, type ProtoMessage, type ProtoScope } from './file.ts'

@@ -2,7 +2,7 @@
  * Resolves the type names in a .proto file and validates its fields. Like `protoc`, it searches from the innermost
  * scope outwards.
  */
-import { quoted, SchemaError } from '../limits.ts'
+import { quoted, SchemaError } from '../../../../base/step-budget.ts'
 import { type SchemaSource } from '../format.ts'
 import { builtInTexts, isBuiltIn, wellKnownFiles } from './built-in.ts'
 import { camelCase, optionIn } from './descriptor-fields.ts'

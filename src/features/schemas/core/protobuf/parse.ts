@@ -1,5 +1,5 @@
 /** Parses the text of a proto2 or proto3 file. `link.ts` then checks that its types exist. */
-import { depthMax } from '../limits.ts'
+import { depthMax } from '../../../../base/step-budget.ts'
 import {
   type ProtoEnum,
   type ProtoField,

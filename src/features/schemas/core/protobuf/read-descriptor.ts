@@ -5,7 +5,7 @@
  */
 import { fromBase64 } from '../../../../base/base64.ts'
 import { MalformedBytesError } from '../../../../base/bytes.ts'
-import { depthMax, SchemaError } from '../limits.ts'
+import { depthMax, SchemaError } from '../../../../base/step-budget.ts'
 import { camelCase, readOptions, WireFields } from './descriptor-fields.ts'
 import {
   type ProtoEnum,

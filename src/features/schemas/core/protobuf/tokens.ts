@@ -1,5 +1,5 @@
 /** The tokenizer for .proto text, following the Protocol Buffers "Language Specification". */
-import { formatPosition, quoted, SchemaError } from '../limits.ts'
+import { formatPosition, quoted, SchemaError } from '../../../../base/step-budget.ts'
 
 const skipped = /\s+|\/\/[^\n]*|\/\*[^]*?\*\//y
 const token =

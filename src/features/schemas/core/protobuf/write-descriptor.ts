@@ -6,7 +6,7 @@
  * Entries are therefore listed last, and a placeholder takes the position of an entry that the text declares.
  */
 import { textOf } from '../../../../base/bytes.ts'
-import { SchemaError } from '../limits.ts'
+import { SchemaError } from '../../../../base/step-budget.ts'
 import { type SchemaSource } from '../format.ts'
 import {
   camelCase,

@@ -6,7 +6,7 @@ import { type Apis } from '../../../../protocol/core/api/apis.ts'
 import { type Outcome, reject } from '../../../../protocol/core/api/error-code.ts'
 import { latestVersion } from '../api/schemas.ts'
 import { decided, type Decision } from '../../../../log/state-machine/core/state-machine.ts'
-import { quoted } from '../limits.ts'
+import { quoted } from '../../../../base/step-budget.ts'
 import { referringTo, versionIn, versionsIn } from './reads.ts'
 import { type RegistryRecord, type StoredVersion } from './records.ts'
 import {

@@ -8,7 +8,8 @@ import {
   type SchemaText,
   type SubjectVersion,
 } from '../api/schemas.ts'
-import { importCountMax, quoted } from '../limits.ts'
+import { importCountMax } from '../limits.ts'
+import { quoted } from '../../../../base/step-budget.ts'
 import { type TypedSource } from '../check-request.ts'
 import { type StoredVersion } from './records.ts'
 import { type Registry } from './registry.ts'

@@ -17,7 +17,8 @@ import {
   type SubjectVersion,
 } from '../api/schemas.ts'
 import { decided, type Decision } from '../../../../log/state-machine/core/state-machine.ts'
-import { importCountMax, quoted, schemaBytesMax } from '../limits.ts'
+import { importCountMax, schemaBytesMax } from '../limits.ts'
+import { quoted } from '../../../../base/step-budget.ts'
 import { type EarlierVersion, type CheckRequest } from '../check-request.ts'
 import { type FormsOf } from './form-index.ts'
 import { hasSameReferences, isAmbiguous, toSubjectVersion, sourceOf, versionIn } from './reads.ts'

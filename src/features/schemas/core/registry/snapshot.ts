@@ -13,7 +13,7 @@ import {
 } from '../../../../base/checksummed-json.ts'
 import { crc32c } from '../../../../base/crc32c.ts'
 import { offset } from '../../../../base/id.ts'
-import { quoted } from '../limits.ts'
+import { quoted } from '../../../../base/step-budget.ts'
 import { registryCodec, type RegistryRecord, type StoredVersion } from './records.ts'
 import { checksumOf } from './registration.ts'
 import { Registry } from './registry.ts'

@@ -19,7 +19,7 @@ import {
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type ConfigRecord } from '../../../../cluster/metadata/core/records/config.ts'
 import { parseJsonSchema } from '../../../schemas/core/json/parse.ts'
-import { SchemaError } from '../../../schemas/core/limits.ts'
+import { SchemaError } from '../../../../base/step-budget.ts'
 import {
   type ConfigView,
   type TopicChange,

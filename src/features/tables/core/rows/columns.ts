@@ -1,7 +1,7 @@
 /** The tree of a schema's columns, with what is needed to measure a row and to store it column by column. */
 import { childrenOf, type Field, type IcebergType } from '../schema.ts'
-import { cellsOf } from './record-reader.ts'
-import { type Cell, InexactCell } from './requests.ts'
+import { cellsOf } from '../../../schemas/core/rows/record-reader.ts'
+import { type Cell, InexactCell } from '../../../schemas/core/rows/cells.ts'
 
 export interface Column {
   readonly field: Field

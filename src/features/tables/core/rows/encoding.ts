@@ -22,8 +22,8 @@ import {
   type EncodeRequest,
   type EncodeResult,
   type EncodeStop,
-  type Row,
 } from './requests.ts'
+import { type Row } from '../../../schemas/core/rows/cells.ts'
 import {
   type Binding,
   type BuiltRow,

@@ -5,11 +5,6 @@
 
 const mib = 1024 * 1024
 
-/** The fields of a table, including nested ones and the elements of lists and maps. */
-export const columnCountMax = 1000
-/** A part of a schema that is nested more deeply becomes JSON text. */
-export const nestingDepthMax = 16
-export const fieldNameLengthMax = 255
 /** The names and aliases that one column remembers. */
 export const aliasCountMax = 16
 
@@ -17,10 +12,6 @@ export const aliasCountMax = 16
 export const recordBytesMax = 32 * mib
 /** A value that is decoded with a schema. */
 export const decodedBytesMax = 8 * mib
-/** A Protobuf message that becomes JSON text. The library needs about 50 bytes of heap for each byte of a `bytes` field. */
-export const jsonMessageBytesMax = mib
-/** The values in one row. A null counts once for each column below it. */
-export const valueCountMax = 250_000
 
 /** A request ends at the first record after it reaches one of these. */
 export const requestLimits = {

@@ -106,36 +106,3 @@ export interface RowFilter {
   /** Rows without a timestamp. */
   readonly isUntimed?: boolean
 }
-
-/**
- * Stands in a reader's result for a value that its column cannot hold exactly. The row keeps its other cells and the
- * record's bytes. It never reaches a file.
- */
-export class InexactCell {
-  readonly cell: Cell
-  /** Continues a sentence that starts with the column's path. Without it the record is still valid. */
-  readonly problem: string | undefined
-
-  constructor(problem: string | undefined, cell: Cell = null) {
-    this.problem = problem
-    this.cell = cell
-  }
-}
-
-/**
- * A value of a column. `int`, `date`, `float` and `double` are numbers. `long`, timestamps and the unscaled value
- * of a decimal are bigints. A struct is an array in the order of its fields, a list is an array, and a map is an array
- * of `[key, value]`. On its way into a file, a struct may lack its last fields, and a bigint may be a safe integer.
- */
-export type Cell =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | Uint8Array
-  | InexactCell
-  | readonly Cell[]
-
-/** The cells of a row, in the order of the schema's fields. */
-export type Row = readonly Cell[]

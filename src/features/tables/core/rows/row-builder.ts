@@ -9,7 +9,7 @@ import {
   varintAt,
   walkHeaders,
 } from '../../../../protocol/core/record/batch-reader.ts'
-import { StepBudget } from '../../../schemas/core/limits.ts'
+import { StepBudget } from '../../../../base/step-budget.ts'
 import { schemaIdAt } from '../../../../protocol/core/record/schema-id.ts'
 import { type Evolution, evolveSchema } from '../schema-evolution.ts'
 import {
@@ -20,7 +20,7 @@ import {
   typeOfMode,
 } from '../schema.ts'
 import { type Column, measure, rootColumn, type RowSize, withoutInexact } from './columns.ts'
-import { decodedBytesMax, recordBytesMax, valueCountMax } from './limits.ts'
+import { decodedBytesMax, recordBytesMax } from './limits.ts'
 import {
   cellsOf,
   microsOf,
@@ -29,8 +29,9 @@ import {
   type RecordReader,
   type RowFormat,
   tooManyValues,
-} from './record-reader.ts'
-import { type Cell, declaredIds, type EncodeRequest, type Row, type Side } from './requests.ts'
+} from '../../../schemas/core/rows/record-reader.ts'
+import { declaredIds, type EncodeRequest, type Side } from './requests.ts'
+import { type Cell, type Row, valueCountMax } from '../../../schemas/core/rows/cells.ts'
 
 export type RowFormats = Readonly<Record<SchemaType, RowFormat>>
 

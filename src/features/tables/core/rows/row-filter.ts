@@ -2,7 +2,8 @@
 import { equalBytes, utf8 } from '../../../../base/bytes.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { builtInColumns } from '../schema.ts'
-import { type Row, type RowFilter } from './requests.ts'
+import { type RowFilter } from './requests.ts'
+import { type Row } from '../../../schemas/core/rows/cells.ts'
 
 const rawKeyAt = builtInColumns.indexOf('_kafka_raw_key')
 

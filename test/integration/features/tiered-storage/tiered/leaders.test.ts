@@ -1,7 +1,7 @@
 /** Tests a partition's manifest across leader changes and store faults. */
 import { expect, test } from 'vitest'
 import { BatchWriter } from '../../../../../src/protocol/core/record/batch-writer.ts'
-import { checkObjectStore } from '../../../../../src/features/tiered-storage/cli/check-object-store.ts'
+import { checkObjectStore } from '../../../../../src/app/doctor/check-object-store.ts'
 import { present } from '../../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../../src/base/bytes.ts'
 import { nodeId, offset, partitionIndex } from '../../../../../src/base/id.ts'

@@ -1,6 +1,6 @@
 /** Tests enabling and disabling tiered storage on a topic, and deleting tiered topics. */
 import { expect, test } from 'vitest'
-import { checkObjectStore } from '../../../../../src/features/tiered-storage/cli/check-object-store.ts'
+import { checkObjectStore } from '../../../../../src/app/doctor/check-object-store.ts'
 import { numbers, withTieredCluster, tiered } from './tiered-fixture.ts'
 
 test('a topic without remote.storage.enable sends no store request, and ignores local.retention', async () => {

@@ -4,7 +4,7 @@
  * `test/e2e/store-unavailable.test.ts`.
  */
 import { expect, test } from 'vitest'
-import { checkObjectStore } from '../../../../../src/features/tiered-storage/cli/check-object-store.ts'
+import { checkObjectStore } from '../../../../../src/app/doctor/check-object-store.ts'
 import { utf8 } from '../../../../../src/base/bytes.ts'
 import { SimObjectStore } from '../../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { BrokerFixture } from '../../../log/broker/broker-fixture.ts'

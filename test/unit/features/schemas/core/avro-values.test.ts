@@ -4,12 +4,8 @@ import { expect, test } from 'vitest'
 import { parseAvro } from '../../../../../src/features/schemas/core/avro/parse.ts'
 import { type AvroType } from '../../../../../src/features/schemas/core/avro/types.ts'
 import { avroJson } from '../../../../../src/features/schemas/core/avro/values.ts'
-import { StepBudget } from '../../../../../src/features/schemas/core/limits.ts'
-import {
-  type Json,
-  parseJson,
-  printJson,
-} from '../../../../../src/features/schemas/core/json-value.ts'
+import { StepBudget } from '../../../../../src/base/step-budget.ts'
+import { type Json, parseJson, printJson } from '../../../../../src/base/json-value.ts'
 
 const parsed = (schema: unknown): AvroType =>
   parseAvro(

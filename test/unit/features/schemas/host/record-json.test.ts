@@ -1,7 +1,7 @@
 /** The limit on the values that the console builds when it decodes a record. */
 import { expect, test } from 'vitest'
 import { type SchemaType } from '../../../../../src/features/schemas/core/api/schemas.ts'
-import { StepBudget } from '../../../../../src/features/schemas/core/limits.ts'
+import { StepBudget } from '../../../../../src/base/step-budget.ts'
 import { descriptorOf } from '../../../../../src/features/schemas/core/protobuf/write-descriptor.ts'
 import { recordJson } from '../../../../../src/features/schemas/host/record-json.ts'
 import { protobufField } from '../../../../limits/large-requests.ts'

@@ -1,9 +1,9 @@
 /** Maps an Avro schema to columns, and decodes its records to their cells. It generates no code. */
-import { AvroInput } from '../../../schemas/core/avro/binary.ts'
-import { unscaledOf } from '../../../schemas/core/avro/decimal.ts'
-import { logicalText } from '../../../schemas/core/avro/logical-types.ts'
-import { parseAvro } from '../../../schemas/core/avro/parse.ts'
-import { datumDecoder, readChoice } from '../../../schemas/core/avro/scalar-decoder.ts'
+import { AvroInput } from '../avro/binary.ts'
+import { unscaledOf } from '../../../../base/decimal.ts'
+import { logicalText } from '../avro/logical-types.ts'
+import { parseAvro } from '../avro/parse.ts'
+import { datumDecoder, readChoice } from '../avro/scalar-decoder.ts'
 import {
   type AvroRecord,
   type AvroType,
@@ -12,10 +12,11 @@ import {
   isScalar,
   type LogicalType,
   shortName,
-} from '../../../schemas/core/avro/types.ts'
-import { avroJsonPart } from '../../../schemas/core/avro/values.ts'
-import { printJson } from '../../../schemas/core/json-value.ts'
-import { StepBudget, stepsOfName } from '../../../schemas/core/limits.ts'
+} from '../avro/types.ts'
+import { avroJsonPart } from '../avro/values.ts'
+import { printJson } from '../../../../base/json-value.ts'
+import { stepsOfName } from '../limits.ts'
+import { StepBudget } from '../../../../base/step-budget.ts'
 import { schemaHeaderBytes } from '../../../../protocol/core/record/schema-id.ts'
 import {
   InexactError,
@@ -28,7 +29,7 @@ import {
   type SourceType,
   TypeWalk,
 } from './record-reader.ts'
-import { type Cell, InexactCell } from './requests.ts'
+import { type Cell, InexactCell } from './cells.ts'
 import { decimalPrecisionMax, zonedTimestampText } from './text-types.ts'
 
 interface Mapped {

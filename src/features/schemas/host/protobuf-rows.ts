@@ -5,7 +5,6 @@
 import type { DescField, DescMessage, Registry } from '@bufbuild/protobuf'
 import { isBytes } from '../../../base/builtin-types.ts'
 import { concatBytes } from '../../../base/bytes.ts'
-import { fieldNameLengthMax, jsonMessageBytesMax } from '../core/rows/limits.ts'
 import {
   cellsOf,
   InexactError,
@@ -20,19 +19,26 @@ import {
   type SourceType,
   TypeWalk,
 } from '../core/rows/record-reader.ts'
-import { type Cell, InexactCell, type Row } from '../core/rows/requests.ts'
-import { type StepBudget, stepsOfName } from '../../schemas/core/limits.ts'
-import { scalarNames } from '../../schemas/core/protobuf/file.ts'
-import { protoText } from '../../schemas/core/protobuf/read-descriptor.ts'
-import { descriptorsOf } from '../../schemas/core/protobuf/write-descriptor.ts'
-import { formatMismatch } from '../../schemas/host/mismatch.ts'
-import { chargeProtobufCost } from '../../schemas/host/protobuf-cost.ts'
-import { messageOfRecord } from '../../schemas/host/protobuf-indexes.ts'
-import { checkPropertyNames, protobufToJson } from '../../schemas/host/protobuf-json.ts'
-import { linkedFile } from '../../schemas/host/protobuf-library.ts'
-import { logicalTypes } from '../../schemas/host/protobuf-logical-types.ts'
+import {
+  type Cell,
+  InexactCell,
+  type Row,
+  fieldNameLengthMax,
+  jsonMessageBytesMax,
+} from '../core/rows/cells.ts'
+import { stepsOfName } from '../core/limits.ts'
+import { type StepBudget } from '../../../base/step-budget.ts'
+import { scalarNames } from '../core/protobuf/file.ts'
+import { protoText } from '../core/protobuf/read-descriptor.ts'
+import { descriptorsOf } from '../core/protobuf/write-descriptor.ts'
+import { formatMismatch } from './mismatch.ts'
+import { chargeProtobufCost } from './protobuf-cost.ts'
+import { messageOfRecord } from './protobuf-indexes.ts'
+import { checkPropertyNames, protobufToJson } from './protobuf-json.ts'
+import { linkedFile } from './protobuf-library.ts'
+import { logicalTypes } from './protobuf-logical-types.ts'
 import { delimited, enumScalar, ProtobufInput, type Scalar, scalarOf } from './protobuf-scalars.ts'
-import { wireMismatch } from '../../schemas/host/protobuf-wire-check.ts'
+import { wireMismatch } from './protobuf-wire-check.ts'
 
 interface Message {
   readonly type: SourceType

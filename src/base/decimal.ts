@@ -1,5 +1,5 @@
 /** Exact decimal numbers: their text, and the two's-complement bytes that Avro stores. Nothing here rounds. */
-import { MalformedBytesError } from '../../../../base/bytes.ts'
+import { MalformedBytesError } from './bytes.ts'
 
 /** The number `unscaled × 10^-scale`. */
 export interface Decimal {

@@ -1,7 +1,7 @@
 /** Checks a cluster's object store. If uploads are failing, it estimates how long the local disks will last. */
-import { type DescribedLogDir } from '../../../protocol/core/api/log-directories.ts'
-import { bad, type Finding, ok } from '../../../app/doctor/finding.ts'
-import { formatBytes, formatDuration } from '../../../app/doctor/format-units.ts'
+import { type DescribedLogDir } from '../../protocol/core/api/log-directories.ts'
+import { bad, type Finding, ok } from './finding.ts'
+import { formatBytes, formatDuration } from './format-units.ts'
 
 /** A log directory of a broker that responded. */
 export interface StoreDirectory extends Pick<DescribedLogDir, 'path' | 'disk' | 'objectStore'> {

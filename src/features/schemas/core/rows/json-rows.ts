@@ -4,9 +4,9 @@
  */
 import { textOf } from '../../../../base/bytes.ts'
 import { loneSurrogateMessage } from '../../../../base/well-formed.ts'
-import { parseDecimal, unscaledAt } from '../../../schemas/core/avro/decimal.ts'
-import { zonedTimestampName } from '../../../schemas/core/avro/logical-types.ts'
-import { type JsonDocument, parseJsonSchema } from '../../../schemas/core/json/parse.ts'
+import { parseDecimal, unscaledAt } from '../../../../base/decimal.ts'
+import { zonedTimestampName } from '../avro/logical-types.ts'
+import { type JsonDocument, parseJsonSchema } from '../json/parse.ts'
 import {
   formatJson,
   isList,
@@ -18,8 +18,8 @@ import {
   parseJson,
   printJson,
   stringsOf,
-} from '../../../schemas/core/json-value.ts'
-import { quoted, StepBudget } from '../../../schemas/core/limits.ts'
+} from '../../../../base/json-value.ts'
+import { quoted, StepBudget } from '../../../../base/step-budget.ts'
 import { schemaHeaderBytes } from '../../../../protocol/core/record/schema-id.ts'
 import {
   InexactError,
@@ -31,7 +31,7 @@ import {
   type SourceType,
   TypeWalk,
 } from './record-reader.ts'
-import { type Cell, InexactCell } from './requests.ts'
+import { type Cell, InexactCell } from './cells.ts'
 import { decimalOf, decimalText, int64Of, textFormats, zonedTimestampText } from './text-types.ts'
 
 interface Mapped {

@@ -1,10 +1,9 @@
 /** The strings that stand for times and exact numbers, and their conversion to the cells of typed columns. */
-import { type Decimal, parseDecimal, unscaledAt } from '../../../schemas/core/avro/decimal.ts'
-import { parseDate, parseTimestamp } from '../../../schemas/core/avro/temporal.ts'
-import { quoted } from '../../../schemas/core/limits.ts'
-import { type PrimitiveType } from '../schema.ts'
+import { type Decimal, parseDecimal, unscaledAt } from '../../../../base/decimal.ts'
+import { parseDate, parseTimestamp } from '../avro/temporal.ts'
+import { quoted } from '../../../../base/step-budget.ts'
 import { type TextType } from './record-reader.ts'
-import { type Cell, InexactCell } from './requests.ts'
+import { type Cell, InexactCell, type PrimitiveType } from './cells.ts'
 
 export const decimalPrecisionMax = 38
 /** No long or double needs more, and the cost of a `bigint` grows faster than its length. */

@@ -3,12 +3,19 @@
  * value to their cells. A reader knows nothing about the table.
  */
 import { MalformedBytesError } from '../../../../base/bytes.ts'
-import { AvroReadError } from '../../../schemas/core/avro/scalar-decoder.ts'
-import { type SchemaSource } from '../../../schemas/core/format.ts'
-import { quoted, SchemaError, type StepBudget } from '../../../schemas/core/limits.ts'
-import { type PrimitiveType } from '../schema.ts'
-import { columnCountMax, fieldNameLengthMax, nestingDepthMax, valueCountMax } from './limits.ts'
-import { type Cell, InexactCell, type Row } from './requests.ts'
+import { AvroReadError } from '../avro/scalar-decoder.ts'
+import { type SchemaSource } from '../format.ts'
+import { quoted, SchemaError, type StepBudget } from '../../../../base/step-budget.ts'
+import {
+  type Cell,
+  InexactCell,
+  type Row,
+  type PrimitiveType,
+  columnCountMax,
+  fieldNameLengthMax,
+  nestingDepthMax,
+  valueCountMax,
+} from './cells.ts'
 
 /** An Iceberg type without field IDs. A struct has at least one field, because Parquet cannot store an empty one. */
 export type SourceType =

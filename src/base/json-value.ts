@@ -2,7 +2,7 @@
  * A lossless JSON parser and printer. `JSON.parse` is unsuitable for schemas: it rounds 9223372036854775807, a common
  * default in Avro schemas, moves numeric keys to the front, and has no depth limit.
  */
-import { depthMax, type StepBudget, formatPosition, quoted, SchemaError } from './limits.ts'
+import { depthMax, type StepBudget, formatPosition, quoted, SchemaError } from './step-budget.ts'
 
 /** A number that keeps its source text. */
 export class JsonNumber {

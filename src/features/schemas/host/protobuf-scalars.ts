@@ -3,9 +3,8 @@ import type { DescEnum } from '@bufbuild/protobuf'
 import { present } from '../../../base/assert.ts'
 import { ByteReader, MalformedBytesError, textOf } from '../../../base/bytes.ts'
 import { InexactError } from '../core/rows/record-reader.ts'
-import { type Cell } from '../core/rows/requests.ts'
-import { type PrimitiveType } from '../core/schema.ts'
-import { type StepBudget } from '../../schemas/core/limits.ts'
+import { type Cell, type PrimitiveType } from '../core/rows/cells.ts'
+import { type StepBudget } from '../../../base/step-budget.ts'
 
 export interface Scalar {
   readonly type: PrimitiveType

@@ -1,9 +1,9 @@
 /** Explains what added partitions mean for the Streams applications that read a topic, for `sluice topic alter`. */
-import { commandLine } from '../../base/command-line.ts'
-import { readGroupFacts } from '../../client/admin/ownership-facts.ts'
-import { SluiceError } from '../../client/errors.ts'
-import { listApplications } from '../../features/streams/client/plan/app-status.ts'
-import { type Client } from '../sdk/client.ts'
+import { commandLine } from '../../../base/command-line.ts'
+import { readGroupFacts } from '../../../client/admin/ownership-facts.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import { listApplications } from '../client/plan/app-status.ts'
+import { type Client } from '../../../app/sdk/client.ts'
 
 const timeoutMs = 2000
 
