@@ -1,18 +1,8 @@
 /** The table of CLI commands. A command's module is loaded only when the command runs, or for shell completion. */
-import { type Command } from 'commander'
+import type { CommandEntry } from './cli-feature.ts'
+import { cliFeatures } from '../../features/cli.ts'
 
-/** The exports of a command's module. */
-interface CommandModule {
-  readonly addCommand: (program: Command) => void
-}
-
-interface CommandEntry {
-  readonly summary: string
-  readonly load: () => Promise<CommandModule>
-}
-
-/** All commands in help order, except `completion`, which depends on this table. */
-export const commands: Readonly<Record<string, CommandEntry>> = {
+const ownCommands: Readonly<Record<string, CommandEntry>> = {
   dev: {
     summary: 'Run a development cluster in this process',
     load: async () => import('./commands/node/dev.ts'),
@@ -62,38 +52,6 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'Manage consumer groups and share groups',
     load: async () => import('./commands/data/group.ts'),
   },
-  schedule: {
-    summary: 'Manage schedules (repeating jobs)',
-    load: async () => import('../../features/queues/cli/schedule.ts'),
-  },
-  scheduled: {
-    summary: 'List, cancel or deliver scheduled (delayed) records',
-    load: async () => import('../../features/queues/cli/scheduled.ts'),
-  },
-  dlq: {
-    summary: 'List, retry or delete dead-letter records',
-    load: async () => import('../../features/queues/cli/dlq.ts'),
-  },
-  queue: {
-    summary: 'Purge a job queue, or manage scheduled and dead-letter records',
-    load: async () => import('../../features/queues/cli/queue.ts'),
-  },
-  job: {
-    summary: 'Find, list or cancel the jobs of a queue',
-    load: async () => import('../../features/queues/cli/job.ts'),
-  },
-  schema: {
-    summary: 'Manage the schema registry',
-    load: async () => import('../../features/schemas/cli/schema.ts'),
-  },
-  table: {
-    summary: 'Inspect and manage the Iceberg tables of topics',
-    load: async () => import('../../features/tables/cli/table.ts'),
-  },
-  connector: {
-    summary: 'Move data between PostgreSQL tables and topics',
-    load: async () => import('../../features/postgres/cli/connector.ts'),
-  },
   user: {
     summary: 'Manage SASL/SCRAM users',
     load: async () => import('./commands/security/user.ts'),
@@ -130,10 +88,6 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'List, describe or abort transactions',
     load: async () => import('./commands/data/transaction.ts'),
   },
-  streams: {
-    summary: 'Describe, reset or replay stream-processing applications',
-    load: async () => import('../../features/streams/cli/streams.ts'),
-  },
   elect: {
     summary: 'Elect partition leaders',
     load: async () => import('./commands/cluster/elect.ts'),
@@ -142,17 +96,9 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'Reassign partitions to other brokers',
     load: async () => import('./commands/cluster/reassign.ts'),
   },
-  mirror: {
-    summary: 'Mirror topics from a Kafka cluster, preserving offsets',
-    load: async () => import('../../features/mirrors/cli/mirror.ts'),
-  },
   logdirs: {
     summary: 'List log directories, move replicas, erase deleted records',
     load: async () => import('./commands/cluster/logdirs.ts'),
-  },
-  backup: {
-    summary: 'Check and restore the backups in an object store',
-    load: async () => import('../../features/tiered-storage/cli/backup.ts'),
   },
   top: {
     summary: 'Rank clients by the load that they cause',
@@ -175,3 +121,11 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     load: async () => import('./commands/data/bench.ts'),
   },
 }
+
+/** All commands in help order, except `completion`, which depends on this table. */
+export const commands: Readonly<Record<string, CommandEntry>> = Object.fromEntries(
+  Object.entries(ownCommands).flatMap(([name, entry]) => [
+    [name, entry] as const,
+    ...cliFeatures.flatMap((one) => (one.after === name ? Object.entries(one.commands) : [])),
+  ]),
+)

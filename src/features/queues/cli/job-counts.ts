@@ -6,9 +6,14 @@ import { topicsOf } from '../client/admin/retry-ownership.ts'
 import { countQueues } from '../admin/queue-counts.ts'
 import { type Client } from '../../../app/sdk/client.ts'
 import { type Shell } from '../../../app/cli/shell.ts'
+import { withClient } from '../../../app/cli/connect.ts'
 
 /** `group describe` adds the counts to its own result, which an unavailable queue must not hold up for long. */
 const call = { timeoutMs: 5000 }
+
+export async function noteCountsOf(shell: Shell, group: GroupDetail): Promise<void> {
+  noteCounts(shell, await withClient(shell, async (client) => countsOfGroups(client, [group])))
+}
 
 export async function countsOfGroups(
   client: Client,

@@ -4,6 +4,7 @@ import { type TableDescription } from '../core/api/tables.ts'
 import { type Admin } from '../../../client/admin/admin.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { bad, type Finding, note, ok } from '../../../app/doctor/finding.ts'
+import { type Diagnosis } from '../../../app/cli/cli-feature.ts'
 
 const shownTablesMax = 20
 
@@ -34,15 +35,10 @@ export async function checkTables(admin: Admin, timeoutMs: number): Promise<read
 }
 
 /** A writer reports a hung warehouse only once its request times out, but a read of the table shows it at once. */
-export function withTableFindings(
-  cluster: readonly Finding[],
-  tables: readonly Finding[],
-): readonly Finding[] {
-  const isInDoubt = tables.some(({ condition }) => condition !== undefined)
-  return [
-    ...cluster.filter(({ check, isOk }) => !(isInDoubt && isOk && check === 'tables')),
-    ...tables,
-  ]
+export async function diagnoseTables(admin: Admin, timeoutMs: number): Promise<Diagnosis> {
+  const findings = await checkTables(admin, timeoutMs)
+  const isInDoubt = findings.some(({ condition }) => condition !== undefined)
+  return { findings, ...(isInDoubt && { doubtedCheck: 'tables' }) }
 }
 
 function findingOf({ name, state, reason, lag, contents }: TableDescription): Finding {

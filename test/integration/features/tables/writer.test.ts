@@ -1,7 +1,6 @@
 /** Tests a table's writer: commits, failover, store faults, pauses and the operator's commands. */
 import { expect, test } from 'vitest'
-import { checkTables, withTableFindings } from '../../../../src/features/tables/cli/check-tables.ts'
-import { ok } from '../../../../src/app/doctor/finding.ts'
+import { diagnoseTables } from '../../../../src/features/tables/cli/check-tables.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import {
   filePath,
@@ -282,13 +281,10 @@ test('a warehouse that hangs is reported within the caller’s timeout, and does
       expect(tables).toMatchObject([
         { state: 'failing', reason: expect.stringContaining('timed out') as unknown },
       ])
-      const findings = withTableFindings(
-        [ok('tables', 'Every table is being written.')],
-        await checkTables(fixture.admin, 30_000),
-      )
-      expect(findings).toMatchObject([
-        { isOk: false, message: expect.stringContaining('timed out') as unknown },
-      ])
+      expect(await diagnoseTables(fixture.admin, 30_000)).toMatchObject({
+        findings: [{ isOk: false, message: expect.stringContaining('timed out') as unknown }],
+        doubtedCheck: 'tables',
+      })
     },
     { 'remote.log.request.timeout.ms': '60000' },
   )

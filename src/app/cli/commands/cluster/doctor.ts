@@ -9,9 +9,9 @@ import { probeTimeoutMs, gatherCluster } from '../../../doctor/gather-cluster.ts
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { printFindings } from '../../findings.ts'
-import { collect, Shell } from '../../shell.ts'
-import type { SourceOptions } from '../../../../features/mirrors/cli/source-options.ts'
+import { Shell } from '../../shell.ts'
 import { clientTls } from '../../tls.ts'
+import { cliFeatures } from '../../../../features/cli.ts'
 
 const help = `
 Examples:
@@ -33,18 +33,7 @@ export function addCommand(program: Command): void {
     .command('connect [address]')
     .description('Diagnose connections to a Sluice or Kafka cluster (default: --bootstrap)')
     .action(connect)
-  doctor
-    .command('migrate')
-    .description('Check a Kafka cluster for anything that would not work or not migrate')
-    .option('--from <host:port,…>', 'bootstrap brokers of the source cluster')
-    .option(
-      '--from-config <file>',
-      'Kafka client properties for the source cluster (repeatable)',
-      collect,
-    )
-    .option('--topics <pattern>', 'topics to mirror', '.*')
-    .option('--except <pattern>', 'topics to exclude')
-    .action(migrate)
+  for (const { extendDoctor } of cliFeatures) extendDoctor?.(doctor)
 }
 
 async function diagnose(
@@ -61,21 +50,19 @@ async function diagnose(
   const { checkCluster } = await import('../../../doctor/check-cluster.ts')
   const { checkClients } = await import('../../../doctor/check-clients.ts')
   const { gatherClients } = await import('../../../operations/client-load.ts')
-  const { checkTables, withTableFindings } =
-    await import('../../../../features/tables/cli/check-tables.ts')
-  const { checkStreams } = await import('../../../../features/streams/cli/check-streams.ts')
-  const { checkConnectors } = await import('../../../../features/postgres/cli/check-connectors.ts')
-  const [cluster, clients, tables, streams, connectors] = await withClient(shell, async (client) =>
+  const [cluster, clients, ...diagnoses] = await withClient(shell, async (client) =>
     Promise.all([
       gatherCluster(client.admin),
       gatherClients(client, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
-      checkTables(client.admin, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
-      checkStreams(client, probeTimeoutMs),
-      checkConnectors(client, probeTimeoutMs),
+      ...cliFeatures.flatMap((feature) => feature.diagnose?.(client, shell) ?? []),
     ]),
   )
-  const findings = withTableFindings(checkCluster(cluster), tables)
-  printFindings(shell, [...findings, ...checkClients(clients), ...streams, ...connectors])
+  const doubted = new Set(diagnoses.map(({ doubtedCheck }) => doubtedCheck))
+  printFindings(shell, [
+    ...checkCluster(cluster).filter(({ check, isOk }) => !(isOk && doubted.has(check))),
+    ...checkClients(clients),
+    ...diagnoses.flatMap(({ findings }) => findings),
+  ])
 }
 
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {
@@ -104,30 +91,4 @@ async function connect(address: string | undefined, _: object, command: Command)
     parsed.addresses.map(async (each) => checkConnection(each, { timeoutMs, probe })),
   )
   printFindings(shell, checked.flat())
-}
-
-async function migrate(
-  options: SourceOptions & { readonly topics: string; readonly except?: string },
-  command: Command,
-): Promise<void> {
-  const shell = Shell.of(command)
-  const { sourceAccessOf } = await import('../../../../features/mirrors/cli/source-options.ts')
-  const { parseSelection, rejectUnmatchable } =
-    await import('../../../../features/mirrors/core/names.ts')
-  const { checkMigrate } = await import('../../../../features/mirrors/cli/check-migrate.ts')
-  const { gatherSource, gatherTarget } =
-    await import('../../../../features/mirrors/cli/gather-migrate.ts')
-  const chosen = rejectUnmatchable(options) ?? parseSelection({ ...options, groups: '.*' })
-  if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
-  const source = await gatherSource(
-    sourceAccessOf(options, shell),
-    chosen,
-    shell.options.allowPlaintextCredentials,
-  )
-  if (source instanceof Error)
-    throw new CommandError('FAILED', `Cannot query the source cluster: ${source.message}.`)
-  printFindings(
-    shell,
-    checkMigrate(source, await withClient(shell, async ({ admin }) => gatherTarget(admin))),
-  )
 }

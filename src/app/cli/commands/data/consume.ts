@@ -13,7 +13,6 @@ import {
   type ConsumeRange,
   parseRange,
 } from '../../records/consume-plan.ts'
-import { consumeAsShareMember } from '../../../../features/queues/cli/consume-share.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { checkLogicalTypes, outputPrinter, schemaLines } from '../../records/record-format.ts'
 import { leaderlessError, watchLeaders } from '../../records/leaderless-partitions.ts'
@@ -24,6 +23,7 @@ import { requireTopic } from '../../records/topic-rules.ts'
 import { escapeControlBytes } from '../../terminal-escape.ts'
 import { type SchemaLines } from '../../../../features/schemas/cli/schema-lines.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { cliFeatures } from '../../../../features/cli.ts'
 
 interface ConsumeOptions extends RangeOptions, CsvOptions {
   readonly format?: string
@@ -119,8 +119,11 @@ export function addCommand(program: Command): void {
     .action(async (topic: string, options: ConsumeOptions, command: Command) => {
       const shell = Shell.of(command)
       const { group, share = false } = options
-      if (group !== undefined)
-        await (share ? consumeAsShareMember : consumeAsMember)(topic, { ...options, group }, shell)
+      const asMember = share
+        ? cliFeatures.find((one) => one.consumeShared)?.consumeShared
+        : consumeAsMember
+      if (asMember === undefined) throw new CommandError('USAGE', 'This build has no share groups.')
+      if (group !== undefined) await asMember(topic, { ...options, group }, shell)
       else if (share) throw new CommandError('USAGE', '--share needs a group: add --group NAME.')
       else await consume(topic, options, shell)
     })

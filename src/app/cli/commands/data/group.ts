@@ -8,7 +8,7 @@ import { CommandError } from '../../../operations/failure.ts'
 import { Shell, type Table } from '../../shell.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
 import { parseInteger } from '../../../operations/integers.ts'
-import { countsOfGroups, noteCounts } from '../../../../features/queues/cli/job-counts.ts'
+import { cliFeatures } from '../../../../features/cli.ts'
 
 const help = `
 Examples:
@@ -97,10 +97,8 @@ async function describe(name: string, _: object, command: Command): Promise<void
   await shell.printTable(json, tableOf(group))
   if (shell.options.json) return
   shell.note(`${name} is ${group.state}, with ${members.length} members.`)
-  if (group.type === 'share')
-    noteCounts(shell, await withClient(shell, async (client) => countsOfGroups(client, [group])))
+  for (const { onGroupDescribed } of cliFeatures) await onGroupDescribed?.(shell, group)
   noteScheduled(shell, scheduled)
-  if (group.type === 'streams') shell.note(`To see its tasks: sluice streams describe ${name}`)
 }
 
 async function lag(name: string, _: object, command: Command): Promise<void> {

@@ -18,13 +18,13 @@ import { CommandError } from '../../../operations/failure.ts'
 import { printConfigWarnings } from '../../config-warnings.ts'
 import { offsetsOf, partitionsOf, warnIfTimestamp } from '../../records/offsets.ts'
 import { collect, Shell } from '../../shell.ts'
-import { explainAddedPartitions } from '../../../../features/streams/cli/added-partitions.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { parsePosition } from '../../../operations/positions.ts'
 import { DeletionGuard, type GuardOptions, yesOption } from '../../deletion-guard.ts'
 import { RecordCounter } from '../../../operations/record-loss.ts'
 import { counted } from '../../../../base/counted.ts'
 import { changeReplicationFactor } from './topic-replicas.ts'
+import { cliFeatures } from '../../../../features/cli.ts'
 
 /** Maximum number of topics that are described concurrently. */
 const concurrencyMax = 16
@@ -289,8 +289,7 @@ async function alter(
     if (factor !== undefined) await changeReplicationFactor(shell, client, { topic: name, factor })
     if (partitionCount === undefined) return
     await admin.createPartitions(name, partitionCount, { force })
-    // @warning requested: `topic alter --partitions` names the Streams applications that read the topic. One with state stops, which needs `--force`.
-    for (const effect of await explainAddedPartitions(client, name)) shell.note(effect)
+    for (const { onPartitionsAdded } of cliFeatures) await onPartitionsAdded?.(shell, client, name)
     await noteOfflineReplicas(shell, client, name)
   })
   shell.printResult({ name, altered: true }, `Topic ${name} altered.`)
@@ -356,12 +355,7 @@ async function removeRecords(
     const result = await new DeletionGuard(shell, options).run(describeLoss, async () =>
       client.admin.deleteRecords(name, deletions),
     )
-    // The note must not fail or delay a deletion that has succeeded.
-    const tables = await client.admin.tables.list({ timeoutMs: 2000 }).catch(() => [])
-    if (tables.some((table) => table.name === name))
-      shell.note(
-        `The Iceberg table ${name} keeps the rows of these records. To remove them, see: sluice table erase --help`,
-      )
+    for (const { onRecordsDeleted } of cliFeatures) await onRecordsDeleted?.(shell, client, name)
     return result
   })
   await shell.printTable(

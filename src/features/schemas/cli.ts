@@ -1,0 +1,12 @@
+/** What schemas add to the command line. */
+import type { CliFeature } from '../../app/cli/cli-feature.ts'
+
+export const schemas: CliFeature = {
+  commands: {
+    schema: {
+      summary: 'Manage the schema registry',
+      load: async () => import('./cli/schema.ts'),
+    },
+  },
+  after: 'group',
+}
