@@ -22,6 +22,11 @@ interface StoreReport {
   readonly offsets: Offsets
   /** The changelog end offsets, as far as the member knows them. */
   readonly ends: Offsets
+  /**
+   * Whether lags can be computed from the report. Kafka Streams omits its running tasks, so their owner would seem to
+   * have no state, and would lose them to a standby.
+   */
+  readonly isComplete: boolean
   readonly offsetsBytes: number
   readonly endsBytes: number
 }
@@ -29,6 +34,7 @@ interface StoreReport {
 const emptyReport: StoreReport = {
   offsets: new Map(),
   ends: new Map(),
+  isComplete: true,
   offsetsBytes: 0,
   endsBytes: 0,
 }
@@ -59,6 +65,7 @@ export class StoreReports {
     this.#bytes += totalOf(sizes) - totalOf(before)
     members.set(memberId, {
       ...sizes,
+      isComplete: request.isKafkaClient !== true,
       offsets: taskOffsets === undefined ? before.offsets : byTask(taskOffsets),
       ends: taskEndOffsets === undefined ? before.ends : byTask(taskEndOffsets),
     })
@@ -86,18 +93,22 @@ export class StoreReports {
 
   /**
    * Returns a function that gives a member's changelog lag for a task, in records. A member without the task's stores
-   * lags by the whole changelog. Every lag is 0 until some member has reported an offset for the task.
+   * lags by the whole changelog. Every lag is 0 until some member has reported an offset for the task. Only
+   * complete reports count.
    */
   lagsIn(groupId: string): (memberId: string, task: Task) => number {
     const ends = new Map<string, number>()
     for (const report of this.#groups.get(groupId)?.values() ?? []) {
+      if (!report.isComplete) continue
       for (const [name, { offset }] of [...report.offsets, ...report.ends]) {
         ends.set(name, Math.max(offset, ends.get(name) ?? 0))
       }
     }
     return (memberId, task) => {
       const name = taskName(task)
-      return (ends.get(name) ?? 0) - (this.of(groupId, memberId).offsets.get(name)?.offset ?? 0)
+      const { isComplete, offsets } = this.of(groupId, memberId)
+      const reached = isComplete ? offsets.get(name)?.offset : undefined
+      return (ends.get(name) ?? 0) - (reached ?? 0)
     }
   }
 }

@@ -94,7 +94,7 @@ export function assignTasks(reported: TaskAssignorInput): Assignment {
 }
 
 /**
- * Kafka Streams reports no offsets, so all its lags are 0. For a task with a standby, the members that do not hold the
+ * The offsets of Kafka Streams do not count, so all its lags are 0. For a task with a standby, the members that do not hold the
  * task then get a lag of one record, which is enough to promote the standby and too little to cause a warm-up.
  */
 function preferringReplicas({ members, lagOf }: TaskAssignorInput): TaskAssignorInput['lagOf'] {

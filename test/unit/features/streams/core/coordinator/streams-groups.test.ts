@@ -2,6 +2,7 @@
  * Tests that the coordinator of a streams group reports why a topology cannot run, and rejects incompatible members.
  */
 import { expect, test } from 'vitest'
+import { partitionIndex } from '../../../../../../src/base/id.ts'
 import { type Outcome } from '../../../../../../src/protocol/core/api/error-code.ts'
 import {
   type StreamsGroupHeartbeatRequest,
@@ -11,6 +12,7 @@ import { type SubtopologySpec } from '../../../../../../src/protocol/core/api/st
 import { decideConsumerGroupHeartbeat } from '../../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
 import { planTopology } from '../../../../../../src/features/streams/core/coordinator/plan-topology.ts'
 import { decideStreamsGroupHeartbeat } from '../../../../../../src/features/streams/core/coordinator/streams-decisions.ts'
+import { tasksIn } from '../../../../../../src/features/streams/core/coordinator/tasks.ts'
 import { CoordinatorFixture } from '../../../../log/coordinators/core/coordinator-fixture.ts'
 
 const caller = { clientId: 'c', host: 'h' }
@@ -105,4 +107,38 @@ test('a topology counts toward the memory of the groups, until it is replaced', 
   expect(fixture.groups.bytes()).toBeGreaterThan(30_000)
   join(fixture, 'a')
   expect(fixture.groups.bytes()).toBeLessThan(10_000)
+})
+
+test('Kafka Streams keeps its running tasks, although it reports offsets only for its other tasks', () => {
+  const fixture = new CoordinatorFixture()
+  for (const name of ['orders', 'customers', 'shop-rows-changelog']) fixture.setTopic(name, 2)
+  const joinWithOffsets = (memberId: string, partitions: readonly number[]): void => {
+    const request: StreamsGroupHeartbeatRequest = {
+      groupId: 'shop',
+      memberId,
+      memberEpoch: 0,
+      processId: memberId,
+      rebalanceTimeoutMs: 1000,
+      owned: noTasks,
+      topology: { epoch: 0, subtopologies: [joinSubtopology] },
+      isKafkaClient: true,
+      taskOffsets: partitions.map((at) => ({
+        subtopologyId: '0',
+        partition: partitionIndex(at),
+        offset: 50_000,
+      })),
+    }
+    fixture.storeReports.record(request)
+    expect(
+      problemOf(fixture.execute((view) => decideStreamsGroupHeartbeat(view, request, caller))),
+    ).toBe('')
+  }
+  const targetRolesOf = (memberId: string): readonly string[] => {
+    const group = fixture.groups.group('shop')
+    const target = group?.type === 'streams' ? group.targets.get(memberId) : undefined
+    return Array.from(tasksIn(target ?? new Map()), ({ role }) => role)
+  }
+  joinWithOffsets('running', [])
+  joinWithOffsets('with-old-state', [0, 1])
+  expect(['running', 'with-old-state'].map(targetRolesOf)).toEqual([['active'], ['active']])
 })
