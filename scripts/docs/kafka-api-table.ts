@@ -1,5 +1,5 @@
 /**
- * Compares the APIs, versions and feature levels that Sluice serves with those of Kafka 4.3. The compatibility page
+ * Compares the APIs, versions and feature levels that Sluice serves with those of Kafka 4.4. The compatibility page
  * prints these tables, and the differential test derives from them how ApiVersions may differ.
  */
 import { readFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { controllerKafkaApis, kafkaApis } from '../../src/protocol/kafka/core/ap
 /** Reads a golden file and splits each line into words. */
 export function goldenRows(name: string): readonly (readonly string[])[] {
   const dir = join(import.meta.dirname, '../../test/golden/config')
-  return readFileSync(join(dir, `${name}-of-kafka-4.3.txt`), 'utf8')
+  return readFileSync(join(dir, `${name}-of-kafka-4.4.txt`), 'utf8')
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('#'))
     .map((line) => line.split(' '))

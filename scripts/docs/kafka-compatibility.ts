@@ -1,6 +1,6 @@
 /**
  * Builds the Kafka compatibility page. It compares the server's own tables of APIs and settings with the lists of
- * Kafka 4.3 in `test/golden/config`, and requires an explanation for every difference, in `kafka-differences.ts` or
+ * Kafka 4.4 in `test/golden/config`, and requires an explanation for every difference, in `kafka-differences.ts` or
  * `kafka-ignored-settings.ts`.
  */
 import { type Setting, ignoredDoc } from '../../src/config/define.ts'
@@ -21,6 +21,7 @@ import {
   kips,
   missingApis,
   missingFeatures,
+  newInRelease,
   testedClients,
   versionNotes,
 } from './kafka-differences.ts'
@@ -34,7 +35,7 @@ import { code, type Page, referencePage, table, undescribed } from './page.ts'
 
 type Row = readonly string[]
 
-const introduction = `Sluice speaks the protocol of Apache Kafka 4.3 on the same port as gRPC. Point \`bootstrap.servers\` at it; clients need no other change.
+const introduction = `Sluice serves the clients of Apache Kafka, up to 4.4, on the same port as gRPC. Point \`bootstrap.servers\` at it; clients need no other change.
 This page lists where the two differ. To move an existing cluster, see [Migrating from Kafka](../migration/from-kafka.md).`
 
 const flushNote = `**Sluice syncs records to disk before it acknowledges them; Kafka by default does not.** DescribeConfigs shows this as \`flush.messages=1\`.
@@ -53,19 +54,22 @@ export function compatibilityPage(): Page {
     table(['KIP', 'Feature', 'Status'], kips),
     '### Other missing features',
     table(['Feature', 'Alternative'], missingFeatures),
+    '## New in Kafka 4.4',
+    'The clients and tools of Kafka 4.4 work with their default settings. They negotiate an older version of each [API](#apis) whose new version Sluice does not serve.',
+    table(['Feature', 'Served', 'Consequence'], newInRelease),
     ...responseDifferences(),
     '## Connections that are not served',
     'Neither broker serves a client in these situations. They differ in how the connection ends.',
     table(['Situation', 'Kafka', 'Sluice'], connectionHandling),
     '## APIs',
-    table(['Key', 'API', 'Sluice versions', 'Kafka 4.3 versions', 'Note'], served),
+    table(['Key', 'API', 'Sluice versions', 'Kafka 4.4 versions', 'Note'], served),
     '### APIs that are not served',
     table(['Key', 'API', 'Consequence'], missing),
     '### Feature levels',
-    'A new cluster has the highest levels. Sluice does not serve the levels at which Kafka turns a feature off, or those of older Kafka releases.',
-    table(['Feature', 'Sluice levels', 'Kafka 4.3 levels'], featureRows()),
+    'A new cluster has the highest levels that Sluice serves. Sluice does not serve the levels at which Kafka turns a feature off, or those of older Kafka releases.',
+    table(['Feature', 'Sluice levels', 'Kafka 4.4 levels'], featureRows()),
     '## Settings',
-    'A Kafka `server.properties` starts a Sluice node, with a [security exception](../security/exceptions.md) if it leaves a listener open. [Configuration](configuration.md) lists the settings that have an effect. Every other broker, topic or group setting of Kafka 4.3 is listed below.',
+    'A Kafka `server.properties` starts a Sluice node, with a [security exception](../security/exceptions.md) if it leaves a listener open. [Configuration](configuration.md) lists the settings that have an effect. Every other broker, topic or group setting of Kafka 4.4 is listed below.',
     '### Defaults that differ',
     flushNote,
     table(['Setting', 'Kafka', 'Sluice', 'Consequence'], defaults),
@@ -84,7 +88,7 @@ export function compatibilityPage(): Page {
 function responseDifferences(): readonly string[] {
   return [
     '## Differences in responses',
-    '`npm run interop -- differential` sends the same requests to Kafka 4.3 and to Sluice, in every served version of every API, and fails on any difference that is not listed here or under [APIs](#apis). It also fails if a listed difference no longer occurs.',
+    '`npm run interop -- differential` sends the same requests to Kafka 4.4 and to Sluice, in every served version of every API, and fails on any difference that is not listed here or under [APIs](#apis). It also fails if a listed difference no longer occurs.',
     'It does not compare generated IDs, addresses, times, message text, the descriptions of settings, or which broker is named as a coordinator or as the controller. `test/interop/differential/README.md` in the repository says what else it does not cover.',
     ...Object.entries(acceptedByGround).flatMap(([heading, entries]) => [
       `### ${heading}`,

@@ -8,6 +8,14 @@ export const missingApis: readonly (readonly [RegExp, string])[] = [
   [/DelegationToken$/, 'No delegation tokens. Use SCRAM or OAUTHBEARER.'],
   [/Telemetry/, 'Clients do not push their metrics to brokers (KIP-714). They work normally.'],
   [
+    /^StreamsGroupTopologyDescriptionUpdate$/,
+    'Kafka Streams does not send its topology description (KIP-1331). It works normally.',
+  ],
+  [
+    /^UnregisterController$/,
+    '`kafka-cluster.sh unregister-controller` reports that the cluster does not support it.',
+  ],
+  [
     /^(Vote|(Begin|End)QuorumEpoch|FetchSnapshot|UpdateRaftVoter|AlterPartition|Envelope|Broker(Registration|Heartbeat)|ControllerRegistration|AllocateProducerIds|AssignReplicasToDirs|\w+ShareGroupState(Summary)?)$/,
     internal,
   ],
@@ -23,6 +31,16 @@ export const versionNotes: Readonly<Record<string, string>> = {
   InitProducerId: 'Version 6 (two-phase commit, KIP-939) is unstable in Kafka.',
   AddPartitionsToTxn: 'Versions 4 and 5 are used only between Kafka brokers.',
   DescribeLogDirs: 'Version 5 reports cordoned directories. Clients fall back to version 4.',
+  ApiVersions:
+    'Version 5 lets a broker detect a misrouted connection (KIP-1242). Clients repeat the request in version 4, which takes one more round trip per connection.',
+  TxnOffsetCommit:
+    'Version 6 identifies topics by ID (KIP-1319). Clients fall back to version 5, with topic names.',
+  DeleteGroups:
+    'Version 3 adds an error message. Clients fall back to version 2, and get only the error code.',
+  StreamsGroupHeartbeat:
+    'Version 1 lets a broker request a topology description (KIP-1331) and report missing client tags. Clients fall back to version 0.',
+  StreamsGroupDescribe:
+    'Version 1 adds the topology description (KIP-1331) and the assignor’s name (KIP-1357). Clients fall back to version 0, unless they request the description.',
 }
 
 /** Must list every setting whose default differs from Kafka's. */
@@ -127,13 +145,86 @@ export const kips: readonly (readonly [string, string, string])[] = [
   ['1071', 'Streams group protocol', 'Supported, with standby replicas'],
 ]
 
+/** What Kafka 4.4 added. Each row is a feature, whether Sluice serves it, and what a user of 4.4 gets. */
+export const newInRelease: readonly (readonly [string, string, string])[] = [
+  [
+    'Dead-letter topics of share groups (KIP-1191)',
+    'Yes',
+    'Always available, although `share.version` is shown as 1. [Create the topic yourself](../guides/share-consumers.md), under any name.',
+  ],
+  ['Static members of streams groups', 'Yes', 'Set `group.instance.id`.'],
+  [
+    'Task offsets in streams group heartbeats',
+    'Partly',
+    'StreamsGroupDescribe returns them. They do not affect the assignment of Kafka Streams, which gets no warm-up tasks.',
+  ],
+  [
+    'Custom and rack-aware assignors for streams groups, and the assignor’s name (KIP-1357)',
+    'No',
+    'The built-in sticky assignor places standby replicas without regard to client tags.',
+  ],
+  [
+    'Topology descriptions of streams groups (KIP-1331)',
+    'No',
+    'Applications run as on a Kafka broker without the plug-in. `kafka-streams-groups.sh --describe --topology` fails.',
+  ],
+  [
+    'Detection of misrouted connections (KIP-1242)',
+    'No',
+    '`metadata.cluster.check.enable` has no effect in a client.',
+  ],
+  ['Topic IDs in transactional offset commits (KIP-1319)', 'No', 'Producers send topic names.'],
+  ['CIDR ranges as ACL hosts', 'No', 'Such an ACL is rejected. Create an ACL for each IP address.'],
+  [
+    'Unregistering a controller',
+    'No',
+    'Run `kafka-metadata-quorum.sh remove-controller` without `--unregister`.',
+  ],
+  [
+    'Delayed uploads to tiered storage (`remote.copy.lag.ms`, `remote.copy.lag.bytes`)',
+    'No',
+    'The settings are [ignored](#ignored-topic-and-group-settings).',
+  ],
+  [
+    'A limit on the decompressed size of a record (`max.decompressed.message.bytes`)',
+    'No',
+    'The setting is [ignored](#ignored-topic-and-group-settings).',
+  ],
+  [
+    'OAUTHBEARER requires an expected audience and issuer',
+    'Partly',
+    'The audience is always required. The issuer is checked only if you set `sasl.oauthbearer.expected.issuer`.',
+  ],
+  [
+    'Assignment in a background thread (`assignor.offload.enable`)',
+    'No',
+    'The settings are [ignored](#ignored-topic-and-group-settings).',
+  ],
+  [
+    '`metadata.version` 4.4-IV0 to 4.4-IV2',
+    'No',
+    '`kafka-features.sh upgrade --release-version 4.4` raises Sluice’s features to their highest levels. `describe` still shows 4.3-IV0.',
+  ],
+  [
+    'Errors `GROUP_DELETION_FAILED`, `STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED` and `CONTROLLER_ID_NOT_REGISTERED`',
+    'No',
+    'Sluice never returns them.',
+  ],
+  ['`kafka-cluster.sh api-versions`', 'Yes', 'Lists the versions under [APIs](#apis).'],
+  [
+    'The rack-aware partitioner, asynchronous DNS resolution of bootstrap servers, and transactional state stores',
+    'Not needed',
+    'These run in the client. The partitioner uses the brokers’ `broker.rack`.',
+  ],
+]
+
 /** Each row is a client, its version and how it is tested. */
 export const testedClients: readonly (readonly [string, string, string])[] = [
   ['kafkajs', '2.2.4', 'Every CI run'],
   ['@platformatic/kafka', '2.20.0', 'Every CI run'],
-  ['Kafka’s Java clients and command-line tools', '4.3.0', '`npm run interop`'],
-  ['Kafka Streams, with exactly-once and both group protocols', '4.3.0', '`npm run interop`'],
-  ['Kafka Connect and MirrorMaker 2', '4.3.0', '`npm run interop`'],
+  ['Kafka’s Java clients and command-line tools', '4.4.0', '`npm run interop`'],
+  ['Kafka Streams, with exactly-once and both group protocols', '4.4.0', '`npm run interop`'],
+  ['Kafka Connect and MirrorMaker 2', '4.4.0', '`npm run interop`'],
   [
     'librdkafka, with part of its own test suite',
     'that of @confluentinc/kafka-javascript 1.11.1',

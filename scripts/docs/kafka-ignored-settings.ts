@@ -25,6 +25,23 @@ export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = 
   ],
   Groups: [
     [
+      /^(group\.)?streams\.(acceptable\.recovery\.lag|\w+\.warmup\.replicas|(min\.)?task\.offset\.interval\.ms)$/,
+      'Kafka Streams gets no warm-up tasks, and reports its task offsets every 60 s.',
+    ],
+    [
+      /^(group\.)?streams\.(assignors|assignor\.name|rack\.aware\.assignment\.tags)$/,
+      'Streams groups always use the built-in sticky assignor, which ignores client tags.',
+    ],
+    [
+      /^group\.streams\.topology\.description\./,
+      'The plug-in is not loaded, so no topology descriptions are stored.',
+    ],
+    [/\.assignor\.offload\.enable$/, 'The coordinator computes assignments in its own thread.'],
+    [
+      /^errors\.deadletterqueue\.(auto\.create|topic\.name\.prefix)|^group\.share\.dlq\./,
+      'A dead-letter topic is never created automatically. It can have any name, and needs `errors.deadletterqueue.group.enable=true`.',
+    ],
+    [
       /^group\.(consumer|share|streams)\.max\.size$/,
       '`group.max.size` limits the members of groups of every type.',
     ],
@@ -72,6 +89,14 @@ export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = 
       /^log\.cleaner\.enable$/,
       'Compaction cannot be turned off for a broker. Change the topic’s `cleanup.policy`.',
     ],
+    [
+      /^max\.decompressed\.message\.bytes$/,
+      'Decompression has fixed limits. `max.message.bytes` limits the compressed batch.',
+    ],
+    [
+      /^(log\.)?remote\.copy\.lag\./,
+      'Records are uploaded when they fill an object, or after `remote.log.upload.interval.ms`.',
+    ],
     [/^compression\.\w+\.level$/, 'A broker that recompresses a batch uses a fixed level.'],
     [/^(log\.roll|segment)\.jitter\./, 'Segments roll without a random delay.'],
     [
@@ -101,6 +126,10 @@ export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = 
   Security: [
     [/^sasl\.kerberos\./, 'Kerberos is not supported. Use SCRAM, OAUTHBEARER or mutual TLS.'],
     [/^delegation\.token\./, 'Delegation tokens are not supported.'],
+    [
+      /^sasl\.oauthbearer\.allow\.unverified\./,
+      'The audience of a token is always checked. Its issuer is checked only if `sasl.oauthbearer.expected.issuer` is set.',
+    ],
     [
       /^sasl\.oauthbearer\.scope\.claim/,
       'The scopes of a token are not read. ACLs decide what its user may do.',

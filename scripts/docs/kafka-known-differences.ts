@@ -21,6 +21,11 @@ const unserved = [
   ),
   ...featureTable.flatMap(({ name, inKafka, served }) => [
     `supportedFeatures[${name}].minVersion: ${inKafka.min} -> ${served?.min ?? ''}`,
+    ...[
+      `supportedFeatures[${name}].maxVersion`,
+      `finalizedFeatures[${name}].minVersionLevel`,
+      `finalizedFeatures[${name}].maxVersionLevel`,
+    ].map((field) => `${field}: ${inKafka.max} -> ${served?.max ?? ''}`),
     // Below version 4, Kafka omits the features whose lowest level is 0.
     ...(inKafka.min === 0 ? [`supportedFeatures[${name}]: absent -> present`] : []),
   ]),

@@ -71,14 +71,16 @@ const ignoredKeyList = `
   controller.quorum.fetch.snapshot.max.bytes controller.quorum.retry.backoff.ms controller.quota.window.num
   controller.quota.window.size.seconds controller.socket.timeout.ms
   delete.records.purgatory.purge.interval.requests eligible.leader.replicas.enable
+  errors.deadletterqueue.auto.create.topics.enable errors.deadletterqueue.topic.name.prefix
   fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable
-  group.consumer.assignors group.consumer.max.assignment.interval.ms
+  group.consumer.assignor.offload.enable group.consumer.assignors group.consumer.max.assignment.interval.ms
   group.consumer.max.heartbeat.interval.ms group.consumer.max.session.timeout.ms group.consumer.max.size
   group.consumer.migration.policy group.consumer.min.assignment.interval.ms
   group.consumer.min.heartbeat.interval.ms group.consumer.min.session.timeout.ms
   group.consumer.regex.refresh.interval.ms group.coordinator.append.linger.ms
   group.coordinator.background.threads group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable
   group.coordinator.rebalance.protocols group.coordinator.threads group.share.assignment.interval.ms
+  group.share.assignor.offload.enable group.share.dlq.manager.class.name
   group.share.assignors group.share.enable group.share.initialize.retry.interval.ms
   group.share.max.assignment.interval.ms group.share.max.delivery.count.limit group.share.max.groups
   group.share.max.heartbeat.interval.ms group.share.max.partition.max.record.locks
@@ -86,11 +88,14 @@ const ignoredKeyList = `
   group.share.max.size group.share.min.assignment.interval.ms group.share.min.delivery.count.limit
   group.share.min.heartbeat.interval.ms group.share.min.partition.max.record.locks
   group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms group.share.persister.class.name
-  group.streams.max.assignment.interval.ms
+  group.streams.acceptable.recovery.lag group.streams.assignor.offload.enable group.streams.assignors
+  group.streams.max.assignment.interval.ms group.streams.max.warmup.replicas
   group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size
   group.streams.max.standby.replicas group.streams.min.assignment.interval.ms
   group.streams.min.heartbeat.interval.ms group.streams.min.session.timeout.ms
-  host.name
+  group.streams.min.task.offset.interval.ms group.streams.num.warmup.replicas
+  group.streams.rack.aware.assignment.tags group.streams.task.offset.interval.ms
+  group.streams.topology.description.plugin.class host.name
   initial.broker.registration.timeout.ms inter.broker.protocol.version internal.metadata.delete.delay.millis
   internal.metadata.log.segment.bytes internal.metadata.max.batch.size.in.bytes
   internal.metadata.max.fetch.size.in.bytes kafka.metrics.polling.interval.secs kafka.metrics.reporters
@@ -98,8 +103,9 @@ const ignoredKeyList = `
   log.dir.failure.timeout.ms log.flush.interval.messages log.flush.offset.checkpoint.interval.ms
   log.flush.scheduler.interval.ms log.flush.start.offset.checkpoint.interval.ms log.index.interval.bytes
   log.index.size.max.bytes log.initial.task.delay.ms log.message.downconversion.enable
-  log.message.format.version log.message.timestamp.difference.max.ms log.preallocate log.roll.jitter.hours
-  log.roll.jitter.ms max.incremental.fetch.session.cache.slots max.request.partition.size.limit
+  log.message.format.version log.message.timestamp.difference.max.ms log.preallocate
+  log.remote.copy.lag.bytes log.remote.copy.lag.ms log.roll.jitter.hours log.roll.jitter.ms
+  max.decompressed.message.bytes max.incremental.fetch.session.cache.slots max.request.partition.size.limit
   metadata.log.segment.bytes metadata.log.segment.min.bytes metadata.log.segment.ms
   metadata.max.idle.interval.ms metric.reporters metrics.num.samples metrics.recording.level
   metrics.sample.window.ms num.io.threads num.network.threads num.recovery.threads.per.data.dir

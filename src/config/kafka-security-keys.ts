@@ -77,6 +77,7 @@ const allSecuritySettings = { ...securitySettings, ...accessSettings }
 const ignoredKeys: ReadonlySet<string> = new Set(
   `connection.failed.authentication.delay.ms early.start.listeners sasl.client.callback.handler.class sasl.mechanism
   sasl.mechanism.controller.protocol sasl.mechanism.inter.broker.protocol sasl.server.max.receive.size security.providers
+  sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.allow.unverified.issuer
   sasl.oauthbearer.header.urlencode sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope
   sasl.oauthbearer.scope.claim.name sasl.oauthbearer.token.endpoint.url
   ssl.allow.dn.changes ssl.allow.san.changes ssl.keymanager.algorithm ssl.protocol ssl.provider

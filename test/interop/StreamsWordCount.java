@@ -1,15 +1,15 @@
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
-import kafka.admin.ConfigCommand;
-import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.serialization.*;
+import org.apache.kafka.common.utils.internals.Exit;
 import org.apache.kafka.streams.*;
 import org.apache.kafka.streams.errors.InvalidStateStoreException;
 import org.apache.kafka.streams.kstream.*;
 import org.apache.kafka.streams.state.*;
+import org.apache.kafka.tools.ConfigCommand;
 
 /**
  * Two instances of a Kafka Streams application count words, using the streams rebalance protocol (KIP-1071). While they
@@ -75,12 +75,12 @@ public class StreamsWordCount {
         }
     }
 
-    /** Runs the command of kafka-configs. Its main method would exit the JVM. */
+    /** Runs kafka-configs, which may end the JVM only if it fails. */
     static void configure(String bootstrap, String configs) {
-        String[] args = {"--bootstrap-server", bootstrap, "--alter", "--group", "java-words", "--add-config", configs};
-        try (var admin = Admin.create(Map.<String, Object>of("bootstrap.servers", bootstrap))) {
-            ConfigCommand.alterConfig(admin, new ConfigCommand.ConfigCommandOptions(args));
-        }
+        Exit.setExitProcedure((status, _) -> {
+            if (status != 0) System.exit(status);
+        });
+        ConfigCommand.main(new String[] {"--bootstrap-server", bootstrap, "--alter", "--group", "java-words", "--add-config", configs});
     }
 
     static void write(String bootstrap) {

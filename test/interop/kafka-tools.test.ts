@@ -22,6 +22,7 @@ const classes: Readonly<Record<string, string>> = {
   'broker-api-versions': 'BrokerApiVersionsCommand',
   'client-metrics': 'ClientMetricsCommand',
   cluster: 'ClusterTool',
+  configs: 'ConfigCommand',
   'console-consumer': 'consumer.ConsoleConsumer',
   'console-producer': 'ConsoleProducer',
   'consumer-groups': 'consumer.group.ConsumerGroupCommand',
@@ -121,6 +122,7 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
   ['groups --list', /new +Consumer/],
   ['consumer-groups --delete --group new', /was successful/],
   ['streams-groups --list', /^$/],
+  ['! streams-groups --describe --group app --topology', /UnsupportedVersionException/],
   ['streams-application-reset --application-id app --input-topics lines', /Done/],
   ['delete-records --offset-json-file @records', /low_watermark: 1/],
 
@@ -128,6 +130,7 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
   [`~ configs --describe ${ofLines}`, /DEFAULT_CONFIG:log.cleanup.policy=delete/],
   [`configs --describe ${ofLines} --all`, /min.insync.replicas=2/],
   [`configs --alter ${ofLines} --delete-config cleanup.policy`, /Completed/],
+  [`configs --alter ${ofLines} --add-config remote.copy.lag.ms=1000`, /Completed/],
   ['configs --describe --entity-type topics', /segment.jitter.ms=5/],
   ['configs --alter --broker 1 --add-config log.cleaner.threads=2', /Completed/],
   ['configs --alter --broker-defaults --add-config log.retention.ms=700000000', /Completed/],
@@ -169,6 +172,7 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
     'acls --add --deny-principal User:eve --deny-host 127.0.0.2 --operation All --cluster',
     /Adding/,
   ],
+  ['! acls --add --deny-principal User:eve --deny-host 127.0.0.0/8 --cluster', /one IP address/],
   ['acls --list --topic lines --resource-pattern-type match', /name=li, patternType=PREFIXED/],
   ['acls --list --principal User:eve', /permissionType=DENY/],
   ['acls --remove --force --topic lines', /^$/],
@@ -192,6 +196,8 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
   ['cluster cluster-id', /Cluster ID: \S{22}/],
   ['cluster list-endpoints --include-fenced-brokers', /3 +127.0.0.1/],
   ['! cluster unregister --id 9', /9/],
+  ['cluster api-versions', /Produce\(0\): 0 to 13/],
+  ['cluster unregister-controller --id 9', /does not support the controller unregistration API/],
   ['C cluster cluster-id', /Cluster ID: \S{22}/],
   ['C cluster list-endpoints', /3 +127.0.0.1 +\d+ .*controller/],
   ['C metadata-quorum describe --status', /LeaderId: +\d/],
@@ -212,6 +218,7 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
   ['features downgrade --feature transaction.version=1', /downgraded to 1/],
   ['features upgrade --feature transaction.version=2 --dry-run', /can be upgraded/],
   ['features upgrade --release-version 4.3', /transaction.version was upgraded to 2/],
+  ['features upgrade --release-version 4.4', /share.version was upgraded to 2/],
 
   ['transactions list', /open\s+\d+\s+\d+\s+Ongoing/],
   ['transactions list --transactional-id-pattern per.*', /perf/],
@@ -250,8 +257,7 @@ async function run(command: string): Promise<{ readonly status: number; readonly
     : ['--bootstrap-server', cluster.bootstrap]
   // Only `cluster` expects `--bootstrap-server` after its subcommand.
   const args = name === 'cluster' ? [...words, ...server] : [...server, ...words]
-  const main =
-    name === 'configs' ? 'kafka.admin.ConfigCommand' : `org.apache.kafka.tools.${classes[name]}`
+  const main = `org.apache.kafka.tools.${classes[name]}`
   jvm.stdin.write(`${[btoa('1\ta\n2\tb\n3\tc\n'), main, ...args].join('\t')}\n`)
   const [status, printed = ''] = (await results.next()).value?.split(' ') ?? []
   return { status: Number(status), text: Buffer.from(printed, 'base64').toString().trim() }

@@ -120,11 +120,4 @@ export const kafkaBugs: readonly AcceptedDifference[] = [
       'Each topic gets `UNKNOWN_TOPIC_OR_PARTITION`, as it does in Kafka once the group has had offsets.',
     signatures: [/^DeleteShareGroupOffsets \S+ responses: absent -> error 3$/],
   },
-  {
-    difference:
-      'CreatePartitions for more than 10,000 new partitions gets `INVALID_PARTITIONS`. Kafka returns `UNKNOWN_SERVER_ERROR`.',
-    reason: 'Kafka’s response is an uncaught exception, after which it still creates partitions.',
-    consequence: 'Nothing is created. Add the partitions in steps.',
-    signatures: [/^CreatePartitions too-many-partitions results\.errorCode: -1 -> 37$/],
-  },
 ]

@@ -110,7 +110,6 @@ export const moreCapable: readonly AcceptedDifference[] = [
     signatures: [
       /^ShareGroupHeartbeat valid memberEpoch: N -> N-1$/,
       /^ShareGroupDescribe one-share-epoch groups\.(groupEpoch|assignmentEpoch|members\.memberEpoch): N -> N-1$/,
-      /^ShareGroupDescribe one-share-epoch groups\.(assignmentEpoch|members\.memberEpoch): N -> N\+1$/,
       /^ShareGroupHeartbeat rackId=unknown assignment: null -> present$/,
     ],
   },
@@ -142,12 +141,11 @@ export const moreCapable: readonly AcceptedDifference[] = [
   },
   {
     difference:
-      'Streams groups have static members, task offsets, a recovery lag and a task offset interval. Kafka 4.3 rejects the first two, and returns 0 for the others.',
-    reason: 'Sluice implements these parts of KIP-1071.',
-    consequence: 'None for Kafka Streams 4.3, which does not use them.',
+      'Version 0 of StreamsGroupHeartbeat returns the acceptable recovery lag, and a member that leaves also gets the task offset interval. Kafka returns 0.',
+    reason: 'Sluice fills in these fields of KIP-1071 in every response without an error.',
+    consequence: 'None for Kafka Streams.',
     signatures: [
       /^StreamsGroupHeartbeat \S+ (acceptableRecoveryLag|taskOffsetIntervalMs): 0 -> \d+$/,
-      /^StreamsGroupHeartbeat (instanceId|task(End)?Offsets)=\w+ errorCode: 42 -> (0|25|110)$/,
     ],
   },
   {
@@ -162,19 +160,10 @@ export const moreCapable: readonly AcceptedDifference[] = [
   },
   {
     difference:
-      'A joining member can update a streams group’s topology, if the group has no other member or the tasks stay the same. Kafka 4.3 returns `INVALID_REQUEST`.',
+      'A joining member can update a streams group’s topology, if the group has no other member or the tasks stay the same. Kafka returns `INVALID_REQUEST`.',
     reason: 'Sluice implements this part of KIP-1071.',
     consequence: 'An application can add a state store and keep its group.',
     signatures: [/^StreamsGroupHeartbeat topology\.\S+ errorCode: 42 -> 0$/],
-  },
-  {
-    difference:
-      'A standby task becomes active in one heartbeat. Kafka first revokes the standby task.',
-    reason: 'The member keeps the task’s state open.',
-    consequence: 'Failover takes one heartbeat less.',
-    signatures: [
-      /^StreamsGroupHeartbeat standby-promoted (activeTasks: absent -> present|memberEpoch: N -> N\+1)$/,
-    ],
   },
   {
     difference:

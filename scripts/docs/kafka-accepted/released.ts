@@ -43,4 +43,11 @@ export const released: readonly AcceptedDifference[] = [
       /^ConsumerGroupHeartbeat leading-zero assignment\.topicPartitions: absent -> present$/,
     ],
   },
+  {
+    difference:
+      'CreatePartitions for more than 10,000 new partitions gets `INVALID_PARTITIONS`. Kafka returns `POLICY_VIOLATION`.',
+    reason: 'Earlier releases return this error. Kafka had no specific error before 4.4.',
+    consequence: 'Nothing is created. Add the partitions in steps.',
+    signatures: [/^CreatePartitions too-many-partitions results\.errorCode: 44 -> 37$/],
+  },
 ]

@@ -222,4 +222,13 @@ export const safer: readonly AcceptedDifference[] = [
       /^ApiVersions controller-listener apiKeys\[48\]: absent -> present$/,
     ],
   },
+  {
+    difference:
+      'The topic and group configs that are [new in Kafka 4.4](#new-in-kafka-44) are described only if they are set. Kafka also describes their defaults.',
+    reason: 'Tools copy described configs to other clusters, and older ones reject these names.',
+    consequence: 'A config that is absent has its default.',
+    signatures: [
+      /^(CreateTopics|DescribeConfigs) \S+ \S+configs\[(errors\.deadletterqueue\.(group\.enable|topic\.name|copy\.record\.enable)|max\.decompressed\.message\.bytes|remote\.copy\.lag\.(bytes|ms)|streams\.(assignor\.name|rack\.aware\.assignment\.tags))\]: present -> absent$/,
+    ],
+  },
 ]

@@ -2,7 +2,7 @@
  * Per-group configs, under Kafka's names. They are stored as config records of the resource `group/NAME` and can be set
  * before the group exists. The default is the node setting with the prefix `group.`, if there is one.
  */
-import { int, type Setting, type ValuesOf } from '../define.ts'
+import { boolean, choice, ignoredDoc, int, list, type Setting, type ValuesOf } from '../define.ts'
 import {
   type ConfigLayers,
   type NodeConfigContext,
@@ -19,8 +19,8 @@ import {
   optionalGroupSettings,
 } from '../../features/settings.ts'
 
-/** The group configs of Kafka 4.3. */
-const kafka43Settings = {
+/** The group configs that are described even if the group does not set them. */
+const alwaysDescribedSettings = {
   'consumer.assignment.interval.ms': coordinatorSettings['group.consumer.assignment.interval.ms'],
   'consumer.heartbeat.interval.ms': int(
     'dynamic',
@@ -37,9 +37,21 @@ const kafka43Settings = {
   ...featureGroupSettings,
 } as const
 
-const declared = { ...kafka43Settings, ...optionalGroupSettings }
+const declared = { ...alwaysDescribedSettings, ...optionalGroupSettings }
 
-export const groupSettings: Readonly<Record<string, Setting>> = declared
+/** Kafka's group configs that nothing reads. They are stored because tools copy groups with all their configs. */
+const ignoredSettings = {
+  'consumer.assignor.offload.enable': boolean('dynamic', true, ignoredDoc),
+  'share.assignor.offload.enable': boolean('dynamic', true, ignoredDoc),
+  'streams.acceptable.recovery.lag': int('dynamic', 10_000, ignoredDoc),
+  'streams.assignor.name': choice('dynamic', 'sticky', ['sticky'], ignoredDoc),
+  'streams.assignor.offload.enable': boolean('dynamic', true, ignoredDoc),
+  'streams.num.warmup.replicas': int('dynamic', 2, ignoredDoc),
+  'streams.rack.aware.assignment.tags': list('dynamic', [], ignoredDoc),
+  'streams.task.offset.interval.ms': int('dynamic', 60_000, ignoredDoc, { min: 1 }),
+}
+
+export const groupSettings: Readonly<Record<string, Setting>> = { ...declared, ...ignoredSettings }
 
 /** The typed effective config of a group. */
 export type GroupConfig = ValuesOf<typeof declared>
@@ -58,7 +70,7 @@ export function groupConfig(
   groupId: string,
 ): GroupConfig {
   const scope = { layers, node, overrides: layers.configs.get(groupResource(groupId)) ?? {} }
-  const values = Object.entries(groupSettings).map(([key, setting]) => [
+  const values = Object.entries(declared).map(([key, setting]) => [
     key,
     overrideOf(scope, key) ?? defaultOf(scope, key, setting),
   ])
@@ -75,7 +87,7 @@ export function describeGroupConfig(
   const overrides = layers.configs.get(groupResource(groupId)) ?? {}
   return Object.entries(groupSettings).flatMap(([key, setting]) => {
     const given = overrides[key]
-    if (given === undefined && !(key in kafka43Settings)) return []
+    if (given === undefined && !(key in alwaysDescribedSettings)) return []
     const value = printSettingValue(defaultOf({ layers, node, overrides }, key, setting))
     const nodeKey = `group.${key}`
     // -1 stands for the setting of consumer groups.

@@ -10,9 +10,9 @@ import { join } from 'node:path'
 import { run } from '../child.ts'
 
 /** The Kafka version that Sluice is compared with. */
-export const kafkaVersion = '4.3.0'
+export const kafkaVersion = '4.4.0'
 
-const log4jVersion = '2.25.4'
+const log4jVersion = '2.26.1'
 const fetchLimitSeconds = 900
 /** The cache directory for everything that benchmarks and interoperability tests download. */
 export const cache =

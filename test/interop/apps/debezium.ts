@@ -13,8 +13,8 @@ import { log4j, startJvm } from './jvm.ts'
 import { startPostgres } from './postgres.ts'
 
 const workerLibraries = [
-  'org.apache.kafka:connect-runtime:4.3.0',
-  'org.apache.kafka:connect-json:4.3.0',
+  'org.apache.kafka:connect-runtime:4.4.0',
+  'org.apache.kafka:connect-json:4.4.0',
   log4j,
 ]
 const connectorLibraries = ['io.debezium:debezium-connector-postgres:3.7.1.Final']

@@ -10,7 +10,7 @@ export function kafkaStreams(protocol: 'classic' | 'streams'): Application {
     prepare: async ({ client }) => prepareTopics(client, ['totals']),
     start: async (environment) =>
       startJvm(environment, {
-        libraries: ['org.apache.kafka:kafka-streams:4.3.0', log4j],
+        libraries: ['org.apache.kafka:kafka-streams:4.4.0', log4j],
         mainClass: 'StreamsTotals',
         args: [environment.bootstrap, environment.dir, protocol],
       }),

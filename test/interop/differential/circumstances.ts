@@ -116,21 +116,6 @@ const circumstances: readonly Circumstance[] = [
     },
   },
   {
-    label: 'standby-promoted',
-    difference: /^StreamsGroupHeartbeat (activeTasks|memberEpoch):/,
-    holds: ({ request, response }, sluice, earlier) => {
-      const assigned = earlier.findLast(
-        (one) =>
-          one.response['memberId'] === request['memberId'] && one.response['standbyTasks'] !== null,
-      )
-      return (
-        valuesAt(assigned?.response, 'standbyTasks').length > 0 &&
-        JSON.stringify([response['activeTasks'], response['standbyTasks']]) === '[[],[]]' &&
-        valuesAt(sluice.response, 'activeTasks').length > 0
-      )
-    },
-  },
-  {
     label: 'never-joined',
     difference: /^ListGroups groups: /,
     holds: (kafka, sluice) => {

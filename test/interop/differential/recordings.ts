@@ -31,6 +31,8 @@ const regressionSequences: Readonly<Record<string, number>> = {
   // Topics that are not co-partitioned, and a changelog's partition count.
   'long-streams-members-14': 5,
   'long-streams-members-10': 15,
+  // The assignment epoch of a group that its last member has left.
+  'long-consumer-members-3': 4,
 }
 
 export class Recordings {

@@ -1,5 +1,5 @@
 /**
- * Checks that every Kafka 4.3 broker setting is applied, is reported as ignored, or fails startup with an error that
+ * Checks that every Kafka 4.4 broker setting is applied, is reported as ignored, or fails startup with an error that
  * names it.
  */
 import { expect, test } from 'vitest'

@@ -32,6 +32,7 @@ import {
   heartbeatErrorNumber,
 } from '../../../../protocol/kafka/core/apis/coordinator-error.ts'
 import {
+  assignmentEpochOf,
   clientHostOf,
   groupsOfType,
 } from '../../../../protocol/kafka/core/apis/described-groups.ts'
@@ -158,7 +159,7 @@ export const streamsGroupDescribe = kafkaApi(streamsGroupDescribeApi, {
           groupId,
           groupState: group?.state ?? '',
           groupEpoch: group?.epoch ?? 0,
-          assignmentEpoch: group?.assignmentEpoch ?? 0,
+          assignmentEpoch: assignmentEpochOf(group),
           topology:
             group?.topology === undefined
               ? null

@@ -5,7 +5,7 @@ import { printSettingValue } from '../../../../config/value.ts'
 
 /**
  * The topic configs of Kafka 4.3 that Sluice's own clients see only if a topic sets them, each with the broker setting
- * that Kafka names as its synonym.
+ * that Kafka names as its synonym. Those of later releases are omitted, because tools copy them to clusters that reject them.
  */
 const unsetTopicConfigs: Readonly<Record<string, string | undefined>> = {
   'compression.gzip.level': 'compression.gzip.level',

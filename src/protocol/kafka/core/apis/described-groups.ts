@@ -31,6 +31,12 @@ export function groupsOfType(
   })
 }
 
+/** As in Kafka, the assignment of a group without members is always current. */
+export function assignmentEpochOf(group: DescribedGroup | undefined): number {
+  if (group === undefined) return 0
+  return group.members.length === 0 ? group.epoch : group.assignmentEpoch
+}
+
 /** Formats a member's host as Kafka does: `10.0.0.1:53422` becomes `/10.0.0.1`. */
 export function clientHostOf({ host }: { readonly host: string }): string {
   return `/${host.replace(/^::ffff:/, '').replace(/:\d+$/, '')}`

@@ -6,7 +6,7 @@
 import { type Rejection, reject } from '../../../core/api/error-code.ts'
 import { type Read, type Written } from '../schema.ts'
 import { updateFeaturesApi } from '../schemas/cluster.ts'
-import { fixedLevelOf, fromKafkaLevel } from './feature-levels.ts'
+import { fixedLevelOf, fromKafkaLevel, isFixedLevel } from './feature-levels.ts'
 import { adminTimeout, errorFields, kafkaApi } from './plan.ts'
 
 type KafkaFeaturesResponse = Written<typeof updateFeaturesApi.response>
@@ -55,10 +55,10 @@ function toKafkaRejection(rejection: Rejection): Rejection {
 
 /** Rejects updates that would change the level of a fixed feature. */
 function rejectFixedChanges(updates: readonly FeatureUpdate[]): Rejection | undefined {
-  const invalid = updates.find(({ feature, maxVersionLevel }) => {
-    const fixed = fixedLevelOf(feature)
-    return fixed !== undefined && fixed !== maxVersionLevel
-  })
+  const invalid = updates.find(
+    ({ feature, maxVersionLevel }) =>
+      fixedLevelOf(feature) !== undefined && !isFixedLevel(feature, maxVersionLevel),
+  )
   if (invalid === undefined) return undefined
   const { feature, maxVersionLevel } = invalid
   const message = `${feature} cannot be set to ${maxVersionLevel}: it is always at ${fixedLevelOf(feature) ?? 0}. Nothing was changed. Use --feature to update the other features.`

@@ -20,7 +20,7 @@ import {
 } from '../schemas/groups.ts'
 import { authorizedOperations } from './authorized-operations.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { clientHostOf, groupsOfType } from './described-groups.ts'
+import { assignmentEpochOf, clientHostOf, groupsOfType } from './described-groups.ts'
 import { kafkaApi, topLevelErrorOf } from './plan.ts'
 
 const groupTypes: readonly GroupType[] = ['consumer', 'classic', 'streams', 'share']
@@ -109,7 +109,7 @@ export const consumerGroupDescribe = kafkaApi(consumerGroupDescribeApi, {
           groupId,
           groupState: group?.state ?? '',
           groupEpoch: group?.epoch ?? 0,
-          assignmentEpoch: group?.assignmentEpoch ?? 0,
+          assignmentEpoch: assignmentEpochOf(group),
           assignorName: group?.assignor ?? '',
           ...(includeAuthorizedOperations && group && operationsOn(topics, groupId)),
           members: (group?.members ?? []).map((member) => memberFields(topics, member)),

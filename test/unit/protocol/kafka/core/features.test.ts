@@ -1,5 +1,7 @@
 /** Tests UpdateFeatures as `kafka-features.sh upgrade --release-version` sends it. */
 import { expect, test } from 'vitest'
+import { metadataVersionMax } from '../../../../../src/protocol/core/api/features.ts'
+import { fromKafkaLevel } from '../../../../../src/protocol/kafka/core/apis/feature-levels.ts'
 import { updateFeatures } from '../../../../../src/protocol/kafka/core/apis/features.ts'
 import { runPlan } from './run-plan.ts'
 
@@ -15,21 +17,36 @@ function updatesOf(levels: Readonly<Record<string, number>>): object {
   return { featureUpdates, validateOnly: false, timeoutMs: 1 }
 }
 
-test('an upgrade to a release raises the mutable features and accepts the fixed ones', () => {
-  const levels = { 'metadata.version': 30, 'transaction.version': 2 }
-  const fixed = { 'kraft.version': 1, 'group.version': 1, 'streams.version': 1, 'share.version': 1 }
-  const updates = [
-    { name: 'metadata.version', level: 10, mayLower: false },
-    { name: 'transaction.version', level: 2, mayLower: false },
-  ]
-  expect(runPlan(updateFeatures, updatesOf({ ...levels, ...fixed }), done)).toMatchObject([
-    { updates, validateOnly: false },
-    { response: { errorCode: 0 } },
-  ])
+test.each([
+  ['4.3', 30, 1],
+  ['4.4', 33, 2],
+])(
+  'an upgrade to release %s raises the mutable features and accepts the fixed ones',
+  (_, metadata, share) => {
+    const levels = { 'metadata.version': metadata, 'transaction.version': 2 }
+    const fixed = {
+      'kraft.version': 1,
+      'group.version': 1,
+      'streams.version': 1,
+      'share.version': share,
+    }
+    const updates = [
+      { name: 'metadata.version', level: 10, mayLower: false },
+      { name: 'transaction.version', level: 2, mayLower: false },
+    ]
+    expect(runPlan(updateFeatures, updatesOf({ ...levels, ...fixed }), done)).toMatchObject([
+      { updates, validateOnly: false },
+      { response: { errorCode: 0 } },
+    ])
+  },
+)
+
+test('the level of an unknown release is not taken for a level of Sluice', () => {
+  expect(fromKafkaLevel('metadata.version', 34)).toBeGreaterThan(metadataVersionMax)
 })
 
 test.each([
-  [{ 'metadata.version': 30, 'share.version': 2 }, /^share.version cannot .* always at 1/],
+  [{ 'metadata.version': 30, 'share.version': 3 }, /^share.version cannot .* always at 1/],
   [{ 'group.version': 0 }, /^group.version cannot .* always at 1/],
 ])('nothing changes if a fixed feature is set to another level: %j', (levels, errorMessage) => {
   expect(runPlan(updateFeatures, updatesOf(levels), done)).toMatchObject([
