@@ -32,7 +32,9 @@ export class OpenShards {
 
   /** A failed open is retried by the next call. */
   serviceOf(shard: GroupShard): ServiceLookup {
-    return this.#services.getOrInsertComputed(shard, () => this.#open(shard))
+    const found = this.#services.get(shard) ?? this.#open(shard)
+    this.#services.set(shard, found)
+    return found
   }
 
   async #open(shard: GroupShard): Promise<Outcome<GroupShardService>> {
