@@ -169,8 +169,9 @@ export async function sdkPages(): Promise<readonly Page[]> {
 
 /** Users never construct a class that is exported only as a type, so its constructor is not public API. */
 function removeInternalConstructors(project: ProjectReflection): void {
-  const sources = entryPoints
-    .map(({ directory }) => readFileSync(join(root, `src/${directory}/index.ts`), 'utf8'))
+  const indexes = entryPoints.map(({ directory }) => `src/${directory}/index.ts`)
+  const sources = globSync([...indexes, 'src/features/*/exports.ts'], { cwd: root })
+    .map((path) => readFileSync(join(root, path), 'utf8'))
     .join('')
   for (const constructor of project.getReflectionsByKind(ReflectionKind.Constructor)) {
     const isTypeOnly = new RegExp(`\\btype ${constructor.parent?.name ?? ''}\\b`).test(sources)

@@ -18,6 +18,7 @@ const bundledPackages = new Set(['@grpc/grpc-js', '@grpc/proto-loader'])
 
 /** The modules that differ in the client, by their path under src/. */
 const replacements = {
+  'features/queues/sdk/queue-ports.ts': 'export const queuePorts = () => ({})',
   'features/streams/sdk/streams-ports.ts': 'export const streamsPorts = () => ({})',
   // Jest supports only `require`, and an ES module bundle supports only `import`.
   'host/system/optional-module.ts': `export async function optionalModule(name) {

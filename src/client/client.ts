@@ -11,7 +11,6 @@ import {
   consumerDefaults,
   groupConsumerDefaults,
   producerDefaults,
-  queueDefaults,
 } from '../config/client-defaults.ts'
 import { Admin } from './admin/admin.ts'
 import { ClusterView, type ClientPorts } from './cluster/cluster-view.ts'
@@ -22,16 +21,11 @@ import { type GroupConsumerOptions } from './group/group-options.ts'
 import { checkIsObject, hintFor } from './option-checks.ts'
 import { closeAfterHandlers } from './producer/close-after-handlers.ts'
 import { Producer } from './producer/producer.ts'
-import { checkQueue, type QueueOptions } from '../features/queues/client/worker/queue-options.ts'
-import { Queue } from '../features/queues/client/worker/queue.ts'
 import { type CallOptions, type ProducerOptions } from './records.ts'
-import { handleOf, topic, type TopicHandle, type TopicSerdes } from './topic-handle.ts'
-import { deadlineOf } from './cluster/deadline.ts'
-import { JobQueue } from '../features/queues/client/jobs/job-queue.ts'
-import { type JobQueueOptions } from '../features/queues/client/jobs/job-queue-types.ts'
-import { QueueDeclarer } from '../features/queues/client/jobs/queue-declarer.ts'
-import { checkQueueName, definitionOf } from '../features/queues/client/jobs/queue-definition.ts'
+import { topic, type TopicHandle, type TopicSerdes } from './topic-handle.ts'
 import { ActiveRuns } from './handler/active-runs.ts'
+import { type ClientFeature } from './client-feature.ts'
+import { type ClientHooks } from './client-hooks.ts'
 
 /** Connection options of a client. */
 export interface ClientOptions {
@@ -69,15 +63,16 @@ interface Closeable {
 /** The SDK on top of ports. The public `Client` supplies the host's implementations. */
 export class ClusterClient {
   readonly admin: Admin
+  /** The default timeout of admin calls. */
+  readonly requestTimeoutMs: number
+  /** The handler runs of all consumers and workers. */
+  readonly runs = new ActiveRuns()
   readonly #cluster: ClusterView
-  readonly #runs = new ActiveRuns()
   readonly #open = new Set<Closeable>()
-  readonly #requestTimeoutMs: number
-  #jobProducer: Producer | undefined
   #isClosing = false
 
   /** Throws `INVALID_ARGUMENT` if the bootstrap list is invalid. Connects on the first call. */
-  constructor(ports: ClientPorts, options: ClientOptions = {}) {
+  constructor(ports: ClientPorts, options: ClientOptions, features: readonly ClientFeature[]) {
     const full = withDefaults<ClientOptions>(clientDefaults, options)
     const bootstrap = parseAddresses(full.bootstrap)
     if (!bootstrap.ok) throw new SluiceError('INVALID_ARGUMENT', bootstrap.message)
@@ -88,9 +83,14 @@ export class ClusterClient {
       bootstrap: bootstrap.addresses,
       connectTimeoutMs: full.connectTimeoutMs,
       refusedTimeoutMs: full.refusedTimeoutMs,
+      hooksOf: (cluster) =>
+        features.reduce<ClientHooks>(
+          (hooks, { hooksOf }) => ({ ...hooks, ...hooksOf?.(cluster, full.requestTimeoutMs) }),
+          {},
+        ),
     })
-    this.#requestTimeoutMs = full.requestTimeoutMs
-    this.admin = new Admin(this.#cluster, full.requestTimeoutMs)
+    this.requestTimeoutMs = full.requestTimeoutMs
+    this.admin = new Admin(this.#cluster, full.requestTimeoutMs, features)
   }
 
   /** Returns a topic handle. Sends no request. Without serdes, keys and values are raw bytes. */
@@ -117,7 +117,7 @@ export class ClusterClient {
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const more = transactionalId === undefined ? {} : { transactionalId }
-    return this.#track(new Producer(this.#cluster, { ...full, idempotent, ...more }))
+    return this.track(new Producer(this.#cluster, { ...full, idempotent, ...more }))
   }
 
   /** Creates a consumer, which fetches nothing until it subscribes. With `group`, it joins that consumer group. */
@@ -134,51 +134,19 @@ export class ClusterClient {
         throw new SluiceError('INVALID_ARGUMENT', message)
       }
       const full = withDefaults<GroupConsumerOptions>(groupConsumerDefaults, options)
-      const newProducer = (): Producer => this.#track(new Producer(this.#cluster, producerDefaults))
-      return this.#track(new GroupConsumer(this.#cluster, full, newProducer, this.#runs))
+      const newProducer = (): Producer => this.track(new Producer(this.#cluster, producerDefaults))
+      return this.track(new GroupConsumer(this.#cluster, full, newProducer, this.runs))
     }
     const full = withDefaults<ConsumerOptions>(consumerDefaults, options)
-    return this.#track(new Consumer(this.#cluster, { ...full, from: options.from }))
+    return this.track(new Consumer(this.#cluster, { ...full, from: options.from }))
   }
 
-  /** Opens a topic as a queue, processed by any number of workers in a share group. */
-  queue<K = Uint8Array, V = Uint8Array | undefined>(
-    jobs: TopicHandle<K, V> | string,
-    options: QueueOptions,
-  ): Queue<K, V> {
-    this.#checkOpen()
-    checkQueue(options)
-    const full = { ...withDefaults<QueueOptions>(queueDefaults, options), topic: handleOf(jobs) }
-    // The queue closes this producer itself, because handlers that finish while the client closes may still need it.
-    const newProducer = (): Producer => new Producer(this.#cluster, producerDefaults)
-    return this.#track(new Queue(this.#cluster, full, newProducer, this.#runs))
-  }
-
-  /** Opens a job queue, and creates or checks its topics and limits. */
-  async jobs<T = unknown, R = unknown>(
-    name: string,
-    options: JobQueueOptions<T> = {},
-  ): Promise<JobQueue<T, R>> {
-    const [cluster, admin] = [this.connection(), this.admin]
-    checkQueueName(name)
-    const definition = definitionOf(options)
-    const { partitions, schema, adopt: adopts = false } = options
-    const declarer = (call: CallOptions): QueueDeclarer => {
-      const deadline = deadlineOf(cluster.ports.clock, call, this.#requestTimeoutMs)
-      return new QueueDeclarer(cluster, admin, { name, definition, partitions, adopts, deadline })
-    }
-    const creates = adopts || (definition ?? partitions ?? schema) !== undefined
-    const declared = await (creates ? declarer(options).declare() : declarer(options).open())
-    // A job must not wait for a batch to fill. The jobs of one turn of the event loop still share one.
-    const producer = (): Producer => (this.#jobProducer ??= this.producer({ lingerMs: 0 }))
-    const deps = {
-      admin,
-      declarer,
-      producer,
-      queue: this.queue.bind(this),
-      telemetry: cluster.ports.telemetry,
-    }
-    return new JobQueue(deps, { name, declared }, options)
+  /** Closes `child` when the client closes. */
+  track<T extends Closeable>(child: T): T {
+    // A closing consumer already counts as closed, but its handlers must still be recognized.
+    if (!this.#isClosing) for (const old of this.#open) if (old.isClosed) this.#open.delete(old)
+    this.#open.add(child)
+    return child
   }
 
   /** The shared cluster view, on which Streams applications also run. */
@@ -198,12 +166,12 @@ export class ClusterClient {
     this.#isClosing = true
     const { origins } = this.#cluster.ports
     const limits = this.#cluster.ignored.callOptionsOf('close', options)
-    if (!this.#runs.isCalledByHandler() || origins === undefined) {
+    if (!this.runs.isCalledByHandler() || origins === undefined) {
       await this.#closeAll(limits)
       return
     }
     // Closes outside the handler's async context, so that each consumer waits for its handlers.
-    this.#runs.adopt(origins.within({ owners: new Set() }, async () => this.#closeAll(limits)))
+    this.runs.adopt(origins.within({ owners: new Set() }, async () => this.#closeAll(limits)))
   }
 
   async #closeAll(options: CallOptions): Promise<void> {
@@ -231,13 +199,6 @@ export class ClusterClient {
 
   #isCalledByHandler(): boolean {
     return [...this.#open].some((child) => child.isCalledByHandler?.() === true)
-  }
-
-  #track<T extends Closeable>(child: T): T {
-    // A closing consumer already counts as closed, but its handlers must still be recognized.
-    if (!this.#isClosing) for (const old of this.#open) if (old.isClosed) this.#open.delete(old)
-    this.#open.add(child)
-    return child
   }
 
   #checkOpen(): void {

@@ -89,7 +89,7 @@ function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
   return isReadOnlySerde(inner) ? markReadOnly(created) : created
 }
 
-/** The basic serdes. `app/sdk/serde.ts` adds the schema registry serdes, and has the public documentation of each. */
+/** The basic serdes. `features/schemas/sdk/serde.ts` adds the schema registry serdes, and has the public documentation of each. */
 export const serde = {
   bytes: bytesSerde,
   string: stringSerde,

@@ -123,7 +123,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'base/legacy-pattern.ts#copiesMax',
     'base/legacy-pattern.ts#sizeMax',
     'base/topic-pattern.ts#expandedSizeMax',
-    'app/sdk/readable-records.ts#missCountMax',
+    'features/schemas/admin/readable-records.ts#missCountMax',
     'app/web/api/cluster.ts#eventCountMax',
     'app/web/api/cluster.ts#timelineCountMax',
     'app/web/api/produce.ts#schemaCountMax',

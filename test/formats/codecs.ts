@@ -3,7 +3,7 @@
  * only milliseconds, so no archive has them.
  */
 import { ByteReader } from '../../src/base/bytes.ts'
-import { serde } from '../../src/app/sdk/serde.ts'
+import { serde } from '../../src/features/schemas/sdk/serde.ts'
 import * as members from '../../src/log/coordinators/core/group/member-progress.ts'
 import * as jobs from '../../src/features/queues/core/coordinator/job-records.ts'
 import * as transactions from '../../src/log/coordinators/core/transaction/transaction-codec.ts'

@@ -891,7 +891,7 @@
     - file: integration/features/queues/client/option-model
       title: 'every chosen option keeps its promise, seed %i: %s'
       mutant:
-        - 'client/producer/key-sequencer.ts'
+        - 'features/queues/client/producer/key-sequencer.ts'
         - 'if (step.inFlightCount > 0) return true'
         - ''
 
@@ -900,7 +900,7 @@
     - file: integration/features/queues/client/combined-delivery
       title: 'deduplicated records whose order cannot be kept are rejected unless no ordered queue reads them: it %s'
       mutant:
-        - client/producer/key-sequencer.ts
+        - features/queues/client/producer/key-sequencer.ts
         - if (isOrdered) throw
         - if (false) throw
     - file: integration/features/queues/client/combined-delivery

@@ -11,7 +11,7 @@ import {
 } from '@bufbuild/protobuf/wkt'
 import { expect, test } from 'vitest'
 import { Client, type Serde, serde } from '../../src/app/sdk/index.ts'
-import { ReadableRecords } from '../../src/app/sdk/readable-records.ts'
+import { ReadableRecords } from '../../src/features/schemas/admin/readable-records.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { builtInTexts, wellKnownFiles } from '../../src/features/schemas/core/protobuf/built-in.ts'
 import { descriptorOf } from '../../src/features/schemas/core/protobuf/write-descriptor.ts'

@@ -2,7 +2,7 @@
 import { StepBudget } from '../../base/step-budget.ts'
 import { schemaIdAt } from '../../protocol/core/record/schema-id.ts'
 import { type Client } from '../sdk/client.ts'
-import { type ReadableValue } from '../sdk/readable-records.ts'
+import { type ReadableValue } from '../../features/schemas/admin/readable-records.ts'
 
 /** A listed record. The decoded fields are present if a registered schema decodes the complete key or value. */
 export interface RecordPreview {
@@ -26,7 +26,7 @@ export async function withReadableFields<R extends RecordPreview>(
   const hasId = (bytes: Uint8Array | undefined): boolean =>
     bytes !== undefined && schemaIdAt(bytes) !== undefined
   if (!records.some(({ key, value }) => hasId(key) || hasId(value))) return records
-  const { ReadableRecords } = await import('../sdk/readable-records.ts')
+  const { ReadableRecords } = await import('../../features/schemas/admin/readable-records.ts')
   const readable = new ReadableRecords(client, { logicalTypes })
   // A truncated Protobuf message may decode without an error, but without its last fields.
   const read = async (bytes: Uint8Array | undefined, isComplete: boolean) =>

@@ -31,17 +31,14 @@ import { type GroupConsumer } from '../../client/group/group-consumer.ts'
 import { type GroupConsumerOptions } from '../../client/group/group-options.ts'
 import { checkIsObject } from '../../client/option-checks.ts'
 import { type Producer } from '../../client/producer/producer.ts'
-import { type QueueOptions } from '../../features/queues/client/worker/queue-options.ts'
-import { type Queue } from '../../features/queues/client/worker/queue.ts'
 import { type CallOptions, type ProducerOptions } from '../../client/records.ts'
 import { type TopicHandle, type TopicSerdes } from '../../client/topic-handle.ts'
 import { type LogLevel, type Telemetry } from '../../ports/telemetry.ts'
 import { guardPlaintext, requireLoopback } from './plaintext-guard.ts'
 import { optionVariables } from '../config/client-variables.ts'
 import { callerTlsOf, type TlsOptions } from './client-tls.ts'
-import { streamsPorts } from '../../features/streams/sdk/streams-ports.ts'
-import { type JobQueue } from '../../features/queues/client/jobs/job-queue.ts'
-import { type JobQueueOptions } from '../../features/queues/client/jobs/job-queue-types.ts'
+import { sdkFeatures } from '../../features/sdk.ts'
+import { type SdkFeature } from './sdk-feature.ts'
 
 /** Receives the client's log entries. Compatible with pino and similar loggers. */
 export type Logger = Readonly<
@@ -100,6 +97,18 @@ export class Client {
   readonly #client: ClusterClient
   readonly #log: Telemetry['log']
 
+  // The methods of features are on the prototype too, so that a subclass or a test can replace them.
+  static {
+    for (const [name, method] of sdkFeatures.flatMap(({ methods = {} }) =>
+      Object.entries(methods),
+    )) {
+      const value = function (this: Client, ...args: never[]): unknown {
+        return method(this.#client, ...args)
+      }
+      Object.defineProperty(this.prototype, name, { value, writable: true, configurable: true })
+    }
+  }
+
   /**
    * Throws `INVALID_ARGUMENT` if the bootstrap list is invalid. `ports` is for the testkit, whose clusters use a
    * simulated network.
@@ -133,8 +142,12 @@ export class Client {
         markUntransferable,
       },
       clientOptions,
+      sdkFeatures,
     )
-    this.admin = withOptionChecks(this.#client.admin)
+    this.admin = withOptionChecks(
+      this.#client.admin,
+      merged(({ adminOptions }) => adminOptions),
+    )
   }
 
   /**
@@ -161,34 +174,6 @@ export class Client {
   consumer(options: ConsumerOptions | GroupConsumerOptions = {}): Consumer | GroupConsumer {
     keepFreedMemory()
     return this.#client.consumer(options)
-  }
-
-  /**
-   * Opens a job queue with values of type `T` and results of type `R`, and creates it if necessary. Without options, it
-   * uses those that the queue has, and only `work` and `schedule` create a missing queue. Rejects with `INVALID_CONFIG` if
-   * the queue has other options of the same `version`, and with `TOPIC_ALREADY_EXISTS` for a topic that is no queue.
-   *
-   * @example
-   * const mails = await client.jobs<Mail>('mails', { retry: { attempts: 8 } })
-   */
-  async jobs<T = unknown, R = unknown>(
-    name: string,
-    options: JobQueueOptions<T> = {},
-  ): Promise<JobQueue<T, R>> {
-    keepFreedMemory()
-    return this.#client.jobs(name, options)
-  }
-
-  /**
-   * Opens a topic as a queue: any number of workers in a share group process individual records, without ordering.
-   * Sends no request before `run`. Throws `INVALID_ARGUMENT` without a `group`.
-   */
-  queue<K = Uint8Array, V = Uint8Array | undefined>(
-    jobs: TopicHandle<K, V> | string,
-    options: QueueOptions,
-  ): Queue<K, V> {
-    keepFreedMemory()
-    return this.#client.queue(jobs, options)
   }
 
   /** Returns the failure policy of `consumer.run` for use in your own loop. Throws `INVALID_ARGUMENT` for an invalid option. */
@@ -256,11 +241,22 @@ function hostPorts(
   return {
     clock,
     entropy: systemEntropy(),
-    transport: isGuarded ? guardPlaintext(transport, hasToken) : transport,
+    transport: isGuarded
+      ? guardPlaintext(
+          transport,
+          hasToken,
+          merged(({ secrets }) => secrets),
+        )
+      : transport,
     compressor: nativeCompressor(),
     passwords: systemPasswords,
-    ...streamsPorts(options, () => lastToken),
+    ...merged(({ portsOf }) => portsOf?.({ options, lastToken: () => lastToken })),
   }
+}
+
+/** Combines one part of every feature. */
+function merged<T extends object>(partOf: (feature: SdkFeature) => T | undefined): Partial<T> {
+  return sdkFeatures.reduce<Partial<T>>((all, feature) => ({ ...all, ...partOf(feature) }), {})
 }
 
 /** Validates the `sasl` option, since untyped callers may pass anything. */

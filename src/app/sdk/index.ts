@@ -83,12 +83,6 @@ export {
 export { classifyError, type ErrorClass } from '../../client/handler/error-classification.ts'
 export { partitionOfKey } from '../../client/core/murmur2.ts'
 export { RetryAfterError } from '../../client/handler/retry-after.ts'
-export {
-  type MirrorAdmin,
-  type MirrorSelector,
-  type NewMirror,
-  type PromoteOptions,
-} from '../../features/mirrors/client/mirror-admin.ts'
 export type {
   BrokerHealth,
   DutyHealth,
@@ -96,40 +90,9 @@ export type {
   HealthProblem,
   RestorePointSummary,
 } from '../../protocol/core/api/health.ts'
-export type { TableAdmin } from '../../features/tables/client/table-admin.ts'
-export type {
-  TableContents,
-  TableDescription,
-  TablePartition,
-  TableState,
-} from '../../features/tables/core/api/tables.ts'
 export type { MirrorDifference } from '../../protocol/core/api/mirror-state.ts'
-export type { PromotionResult } from '../../features/mirrors/core/promotion-result.ts'
 export { type AclAdmin, type NewAcl, type UserAdmin } from '../../client/admin/security-admin.ts'
 export { type Producer } from '../../client/producer/producer.ts'
-export { type AddedJob } from '../../features/queues/client/jobs/added-job.ts'
-export { type JobQueue } from '../../features/queues/client/jobs/job-queue.ts'
-export {
-  type AddJobOptions,
-  type JobDetails,
-  type JobQueueOptions,
-  type JobSchedule,
-  type JobWorker,
-  type RetryOptions,
-  type RunningJob,
-  type WorkOptions,
-} from '../../features/queues/client/jobs/job-queue-types.ts'
-export { withPriority } from '../../features/queues/client/worker/priorities.ts'
-export { type Queue } from '../../features/queues/client/worker/queue.ts'
-export {
-  type QueueContext,
-  type QueuedRecord,
-  type QueueHandler,
-  type QueueOptions,
-  type QueueRunOptions,
-  type ResultContext,
-  type ResultOptions,
-} from '../../features/queues/client/worker/queue-options.ts'
 export {
   type CallOptions,
   type HeadersInput,
@@ -151,85 +114,12 @@ export {
   type QuotaOwner,
   type Quotas,
 } from '../../client/admin/quota-admin.ts'
-export {
-  type ChangeOptions,
-  type DeduplicatedRecord,
-  type ScheduledAdmin,
-  type ScheduledCounts,
-  type ScheduledRecord,
-} from '../../features/queues/client/schedules/scheduled-admin.ts'
-export {
-  type ChangedSchedule,
-  type ScheduleRun,
-  type ScheduleDetails,
-  type Schedule,
-  type ScheduleAdmin,
-  type ScheduleChangeOptions,
-  type ScheduleUpsertOptions,
-  type ScheduleInput,
-} from '../../features/queues/client/schedules/schedule-admin.ts'
-export {
-  type DeadLetter,
-  type DeadLetterAdmin,
-  type DeadLetterSelector,
-  type DeadLetterList,
-  type DeadLetterRetryOptions,
-  type DeadLetterRetryResult,
-} from '../../features/queues/client/admin/dead-letter-admin.ts'
-export {
-  type PurgedQueue,
-  type PurgeOptions,
-  type QueueAdmin,
-} from '../../features/queues/client/admin/queue-admin.ts'
-export { type QueueLimitChanges } from '../../features/queues/client/admin/queue-limit-configs.ts'
-export { type QueueLimits } from '../../features/queues/core/settings/queue-limits.ts'
-export {
-  type CancelJobOptions,
-  type CancelledJob,
-  type GetJobOptions,
-  type JobCountOptions,
-  type JobCounts,
-  type JobInfo,
-  type JobListOptions,
-  type JobOptions,
-  type RetriedJob,
-  type RetryJobOptions,
-  type JobState,
-} from '../../features/queues/client/admin/job-types.ts'
-export { type ScheduledBacklog } from '../../features/queues/client/schedules/scheduled-backlog.ts'
+export { type ScheduledBacklog } from '../../client/client-hooks.ts'
 export { type Transaction } from '../../client/producer/transaction.ts'
 export { type TransactionAdmin } from '../../client/admin/transaction-admin.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'
 export { type StandardSchema } from '../../client/validated-json.ts'
 export { headerText } from '../../client/header-text.ts'
-export {
-  type AvroOptions,
-  type JsonSchemaOptions,
-  type ProtobufOptions,
-  type SchemaOptions,
-  type ValidatorOptions,
-  serde,
-} from './serde.ts'
-export {
-  type AvroValue,
-  type JsonOf,
-  type JsonSchemaValue,
-} from '../../features/schemas/sdk/schema-types.ts'
-export { type WriterSchema } from '../../features/schemas/ports/schema-codec.ts'
-export { type RegistryOptions } from '../../features/schemas/client/schema-serde.ts'
-export {
-  type NewSchema,
-  type SchemaAdmin,
-  type SchemaRegistryDescription,
-} from '../../features/schemas/client/schema-admin.ts'
-export {
-  type CompatibilityLevel,
-  type SchemaImport,
-  type SchemaReference,
-  type SchemaSettings,
-  type SchemaText,
-  type SubjectVersion,
-} from '../../features/schemas/core/api/schemas.ts'
 export {
   topic,
   type TopicHandle,
@@ -261,3 +151,4 @@ export { type ClientQuotaKey, type QuotaKey } from '../../config/client-quotas.t
 export { type RecordHeader } from '../../protocol/core/record/batch-writer.ts'
 export { type Acl, type AclFilter } from '../../protocol/core/security/acl.ts'
 export { type LogLevel } from '../../ports/telemetry.ts'
+export * from '../../features/exports.ts'

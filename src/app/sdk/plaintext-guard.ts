@@ -1,12 +1,11 @@
-/** Keeps a client without TLS from sending an access token or a mirror's secrets to another host. */
+/** Keeps a client without TLS from sending an access token or a secret in a request to another host. */
 import { isLoopbackHost } from '../../base/listener-name.ts'
-import { type Apis } from '../../protocol/core/api/apis.ts'
 import { reject, type Rejection } from '../../protocol/core/api/error-code.ts'
 import { parseAddresses } from '../../client/core/address.ts'
-import { literalSecretsOf } from '../../features/mirrors/core/secret-references.ts'
 import { type ClientOptions } from '../../client/client.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { Channel, type Transport } from '../../ports/transport.ts'
+import { type RequestSecrets } from './sdk-feature.ts'
 
 const optOut = 'allowPlaintextCredentials: true (--allow-plaintext-credentials in the CLI)'
 
@@ -23,7 +22,11 @@ function plaintextTokenMessage(host: string): string {
 }
 
 /** Every broker is checked, because a bootstrap address on loopback can advertise others. */
-export function guardPlaintext(transport: Transport, hasToken: boolean): Transport {
+export function guardPlaintext(
+  transport: Transport,
+  hasToken: boolean,
+  secrets: RequestSecrets,
+): Transport {
   return {
     probe: async (...call) => transport.probe(...call),
     connect: (options) => {
@@ -34,9 +37,7 @@ export function guardPlaintext(transport: Transport, hasToken: boolean): Transpo
       const submit: Channel['submit'] = (api, request, requestOptions, listener) => {
         const rejection = hasToken
           ? reject('SASL_AUTHENTICATION_FAILED', `${plaintextTokenMessage(host)}.`)
-          : api === 'start-mirror'
-            ? rejectLiteralSecret(request as Apis['start-mirror']['request'], host)
-            : undefined
+          : rejectSecret(secrets[api]?.(request), host)
         if (rejection === undefined) channel.submit(api, request, requestOptions, listener)
         else
           queueMicrotask(() => {
@@ -48,14 +49,10 @@ export function guardPlaintext(transport: Transport, hasToken: boolean): Transpo
   }
 }
 
-function rejectLiteralSecret(
-  { settings }: Apis['start-mirror']['request'],
-  host: string,
-): Rejection | undefined {
-  const [name] = literalSecretsOf(settings)
+function rejectSecret(name: string | undefined, host: string): Rejection | undefined {
   if (name === undefined) return undefined
   return reject(
     'INVALID_CONFIG',
-    `The mirror’s ${name} would travel to ${host} without TLS. Enable TLS, use a reference such as \${file:PATH}, or accept the risk with ${optOut}.`,
+    `${name} would travel to ${host} without TLS. Enable TLS, use a reference such as \${file:PATH}, or accept the risk with ${optOut}.`,
   )
 }

@@ -6,7 +6,10 @@ import { type Admin } from './admin.ts'
 /** The index of a method's options argument, and its option names besides `signal` and `timeoutMs`. */
 type Signature = readonly [index: number, ...names: string[]]
 
-const signatures: Readonly<Record<string, Signature>> = {
+/** By the path of the method, such as `acls.list`. */
+export type Signatures = Readonly<Record<string, Signature | undefined>>
+
+const coreSignatures: Signatures = {
   listTopics: [0, 'internal'],
   describeTopic: [1],
   describeConfig: [1],
@@ -20,23 +23,11 @@ const signatures: Readonly<Record<string, Signature>> = {
   'acls.list': [1],
   'users.list': [0],
   'quotas.list': [0],
-  'scheduled.counts': [0],
   'reassignments.list': [0],
   'transactions.list': [1, 'onUnresponsiveBroker'],
   'transactions.describe': [1],
   'groups.list': [0, 'onUnresponsiveBroker'],
   'groups.describe': [1],
-  'mirrors.list': [0],
-  'mirrors.describe': [0, 'from'],
-  'tables.list': [0],
-  'tables.describe': [1],
-  'schemas.describe': [0, 'subject'],
-  'schemas.list': [0, 'subject', 'withDeleted'],
-  'schemas.version': [1, 'version'],
-  'schemas.get': [1],
-  'schemas.resolve': [1],
-  'schemas.lookUp': [2, 'normalize'],
-  'schemas.check': [2],
   createTopic: [
     1,
     'partitions',
@@ -56,30 +47,25 @@ const signatures: Readonly<Record<string, Signature>> = {
   electLeaders: [1, 'unclean', 'force'],
   'acls.add': [1],
   'users.set': [2, 'iterations'],
-  'mirrors.start': [1],
-  'schemas.takeOver': [0],
-  'schemas.undoTakeOver': [0],
-  'schemas.configure': [1, 'subject', 'force'],
-  'schemas.register': [2, 'normalize'],
 }
 
 /**
  * Returns the admin client that applications use. Only their calls are checked: admin methods also call each other,
  * and pass their own options on.
  */
-export function withOptionChecks(admin: Admin): Admin {
-  return facadeOf(admin, '')
+export function withOptionChecks(admin: Admin, ofFeatures: Signatures): Admin {
+  return facadeOf(admin, '', { ...coreSignatures, ...ofFeatures })
 }
 
-function facadeOf<T extends object>(target: T, prefix: string): T {
+function facadeOf<T extends object>(target: T, prefix: string, signatures: Signatures): T {
   const prototype = Reflect.getPrototypeOf(target) ?? {}
   const facade = Object.create(prototype) as T // every member is defined below
   for (const [name, part] of Object.entries(target) as [string, object][])
-    Reflect.set(facade, name, facadeOf(part, `${name}.`))
+    Reflect.set(facade, name, facadeOf(part, `${name}.`, signatures))
   for (const name of Object.getOwnPropertyNames(prototype)) {
     if (name === 'constructor') continue
     const value = async (...args: readonly unknown[]): Promise<unknown> => {
-      checkCall(prefix + name, args)
+      checkCall(prefix + name, signatures[prefix + name], args)
       const method = Reflect.get(target, name) as (...all: readonly unknown[]) => Promise<unknown>
       return method.apply(target, [...args])
     }
@@ -88,8 +74,11 @@ function facadeOf<T extends object>(target: T, prefix: string): T {
   return facade
 }
 
-function checkCall(method: string, args: readonly unknown[]): void {
-  const signature = signatures[method]
+function checkCall(
+  method: string,
+  signature: Signature | undefined,
+  args: readonly unknown[],
+): void {
   if (signature === undefined) return
   const [index, ...names] = signature
   const options = args[index]

@@ -42,30 +42,21 @@ import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import * as details from './cluster-details.ts'
 import { topicDependents } from './dependents.ts'
-import { DeadLetterAdmin } from '../../features/queues/client/admin/dead-letter-admin.ts'
 import { checkDeletions, checkEnds, deleteRecords } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminDeps } from './group-admin.ts'
 import { requestOffsets } from '../cluster/list-offsets.ts'
 import { throwItemError, ignoreIfAlreadyApplied } from '../cluster/lost-response.ts'
-import { MirrorAdmin } from '../../features/mirrors/client/mirror-admin.ts'
 import { checkSelector, rejectForeignOptions } from '../option-checks.ts'
-import { QueueAdmin } from '../../features/queues/client/admin/queue-admin.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from '../records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
-import { ScheduleAdmin } from '../../features/queues/client/schedules/schedule-admin.ts'
-import {
-  ScheduledAdmin,
-  ScheduledClient,
-} from '../../features/queues/client/schedules/scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
 import { type PartitionRef, type NamedTopic, nameOf, topicPartitionFrom } from '../topic-handle.ts'
 import { awaitTopic, refreshIfCached, retryUnknownTopic } from '../cluster/topic-lookup.ts'
-import { TableAdmin } from '../../features/tables/client/table-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { deadlineOf, remainingMs, type Deadline } from '../cluster/deadline.ts'
-import { SchemaAdmin } from '../../features/schemas/client/schema-admin.ts'
 import { awaitErasure } from './erase-deleted-records.ts'
+import { type ClientFeature } from '../client-feature.ts'
 
 const attemptMs = 10_000
 
@@ -83,48 +74,28 @@ export class Admin {
   readonly groups: GroupAdmin
   /** Partition reassignments. */
   readonly reassignments: ReassignmentAdmin
-  /** Mirroring of topics from other clusters. */
-  readonly mirrors: MirrorAdmin
   /** Access control lists. */
   readonly acls: AclAdmin
   /** SCRAM users. */
   readonly users: UserAdmin
   /** Per-broker quotas for users, client IDs and IP addresses. */
   readonly quotas: QuotaAdmin
-  /** Scheduled records (delayed messages). */
-  readonly scheduled: ScheduledAdmin
-  /** Schedules (repeating jobs). */
-  readonly schedules: ScheduleAdmin
-  /** Dead-letter records: list, retry and delete. */
-  readonly deadLetters: DeadLetterAdmin
-  /** Job queues: pause, limits and purge. */
-  readonly queues: QueueAdmin
-  /** The schema registry. */
-  readonly schemas: SchemaAdmin
-  /** The Iceberg tables of topics. */
-  readonly tables: TableAdmin
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
 
-  constructor(cluster: ClusterView, timeoutMs: number) {
+  constructor(cluster: ClusterView, timeoutMs: number, features: readonly ClientFeature[] = []) {
     this.#cluster = cluster
     this.#timeoutMs = timeoutMs
     this.reassignments = new ReassignmentAdmin(cluster, timeoutMs)
-    this.mirrors = new MirrorAdmin(cluster, timeoutMs)
     this.acls = new AclAdmin(cluster, timeoutMs)
     this.users = new UserAdmin(cluster, timeoutMs)
-    this.schemas = new SchemaAdmin(cluster, timeoutMs)
-    this.tables = new TableAdmin(cluster, timeoutMs)
     this.quotas = new QuotaAdmin(cluster, timeoutMs)
-    const scheduled = new ScheduledClient(cluster, timeoutMs)
-    this.scheduled = new ScheduledAdmin(scheduled)
-    this.schedules = new ScheduleAdmin(cluster, scheduled)
-    this.deadLetters = new DeadLetterAdmin(cluster, scheduled, timeoutMs)
     this.transactions = new TransactionAdmin(cluster, timeoutMs)
     const listOffsets: GroupAdminDeps['listOffsets'] = async (...call) => this.listOffsets(...call)
-    const deps = { cluster, timeoutMs, listOffsets, scheduled: this.scheduled }
+    const deps = { cluster, timeoutMs, listOffsets }
     this.groups = new GroupAdmin(deps)
-    this.queues = new QueueAdmin({ ...deps, groups: this.groups, scheduledClient: scheduled })
+    for (const { adminOf } of features)
+      Object.assign(this, adminOf?.({ ...deps, groups: this.groups }))
   }
 
   /** Creates a topic. `TOPIC_ALREADY_EXISTS`, `INVALID_PARTITIONS`, `INVALID_REPLICATION_FACTOR`, `INVALID_CONFIG`, … */

@@ -4,7 +4,6 @@ import { deadLetterKey } from '../../cluster/ownership/core/names.ts'
 import { TopicOwnership } from '../../cluster/ownership/core/topic-ownership.ts'
 import {
   type GroupDependents,
-  subjectsOf,
   type TopicDependents,
 } from '../../cluster/ownership/core/topic-state.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -14,20 +13,12 @@ import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
-import { type SchemaAdmin } from '../../features/schemas/client/schema-admin.ts'
 import { type GroupAdmin } from './group-admin.ts'
 import { readGroupFacts, readOverrides } from './ownership-facts.ts'
-import { type ScheduleAdmin } from '../../features/queues/client/schedules/schedule-admin.ts'
-import { type ScheduledAdmin } from '../../features/queues/client/schedules/scheduled-admin.ts'
 
 interface DependentsDeps {
   readonly cluster: ClusterView
-  readonly admin: {
-    readonly groups: GroupAdmin
-    readonly scheduled: ScheduledAdmin
-    readonly schedules: ScheduleAdmin
-    readonly schemas: SchemaAdmin
-  }
+  readonly admin: { readonly groups: GroupAdmin }
 }
 
 /** A deletion must not wait long for a broker that only affects its explanation. */
@@ -40,25 +31,23 @@ export async function topicDependents(
 ): Promise<TopicDependents> {
   checkSelector('describeDependents', options)
   const name = nameOf(given)
-  const { admin, cluster } = deps
+  const { cluster } = deps
+  const { hooks } = cluster
   const reader = new Reader(deps, options)
   const { call } = reader
   const found = await existingTopic(cluster, name, reader.deadline())
   if (found === undefined)
     throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
-  const [groups, counts = [], schedules = [], versions = [], listed] = await Promise.all([
+  const [groups, counts = [], schedules = [], subjects = [], hasTable = false] = await Promise.all([
     reader.groups(),
-    reader.attempt('its scheduled records', async () => admin.scheduled.counts(call)),
-    reader.attempt('its schedules', async () => admin.schedules.list(call)),
-    reader.attempt('its schemas', async () => admin.schemas.list(call)),
-    reader.attempt('its Iceberg table', async () =>
-      requestAnyBroker(cluster, 'list-tables', {}, { deadline: reader.deadline() }),
-    ),
+    reader.attempt('its scheduled records', async () => hooks.scheduledCounts?.(call)),
+    reader.attempt('its schedules', async () => hooks.schedulesOf?.(name, call)),
+    reader.attempt('its schemas', async () => hooks.subjectsOf?.(name, call)),
+    reader.attempt('its Iceberg table', async () => hooks.hasTable?.(found.id, reader.deadline())),
   ])
   const queues = (groups ?? []).filter(({ topics }) => topics?.includes(name) === true)
   const ownership = await reader.ownership(groups, queues, (byName) => byName.unitOf(name))
   const topics = ownership.missingFrom([name])
-  const table = listed?.tables.find(({ topicId }) => topicId === found.id)
   const waitingIn = (topic: string): number =>
     counts.find((one) => one.topic === topic)?.waitingCount ?? 0
   return {
@@ -69,9 +58,9 @@ export async function topicDependents(
     retryCount: topics
       .filter((one) => ownership.ownerOf(one.name)?.role === 'retry')
       .reduce((sum, one) => sum + waitingIn(one.name), 0),
-    schedules: schedules.filter(({ topic }) => topic === name).map((one) => one.name),
-    subjects: subjectsOf(name).filter((subject) => versions.some((one) => one.subject === subject)),
-    ...(table !== undefined && { table: `${name}@${table.topicId}` }),
+    schedules,
+    subjects,
+    ...(hasTable && { table: `${name}@${found.id}` }),
     unchecked: reader.unchecked.toSorted(),
   }
 }
@@ -87,7 +76,7 @@ export async function groupDependents(deps: DependentsDeps, id: string): Promise
   const names = ownership.topicsOfGroup(id)
   const counts =
     isQueue && names.length > 0
-      ? await reader.attempt('', async () => deps.admin.scheduled.counts(reader.call))
+      ? await reader.attempt('', async () => deps.cluster.hooks.scheduledCounts?.(reader.call))
       : []
   return {
     topics: names.map((name) => ({ name, description: ownership.describe(name) })),

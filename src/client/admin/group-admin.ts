@@ -9,7 +9,6 @@ import {
   type ListedGroup,
 } from '../../protocol/core/api/consumer-groups.ts'
 import { type OffsetSpec } from '../../protocol/core/api/list-offsets.ts'
-import { type ShareProgress } from '../../features/queues/core/api/share-groups.ts'
 import { type TaskSets } from '../../protocol/core/api/streams-tasks.ts'
 import { requestAllBrokers, type ListOptions } from '../cluster/request-all-brokers.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -17,12 +16,10 @@ import { type TopicPartition } from '../consumer/consumer.ts'
 import { SluiceError } from '../errors.ts'
 import { throwItemError } from '../cluster/lost-response.ts'
 import { checkSelector } from '../option-checks.ts'
-import { warnOfKeptLimits } from '../../features/queues/client/admin/queue-limit-configs.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
-import { alterShareOffsets } from '../../features/queues/client/admin/alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
 import {
   type GroupOffsetTarget,
@@ -31,15 +28,12 @@ import {
   selectPartitions,
   targetOf,
 } from './reset-plan.ts'
-import { type ScheduledAdmin } from '../../features/queues/client/schedules/scheduled-admin.ts'
-import {
-  readScheduledBacklogs,
-  type ScheduledBacklog,
-} from '../../features/queues/client/schedules/scheduled-backlog.ts'
+import { type ScheduledBacklog, type ShareGroups, type ShareOffset } from '../client-hooks.ts'
 import { type Topic, topicNamed, topicsById } from '../group/topics-by-id.ts'
 import { byTopic } from '../group/assigned-partitions.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { consumerLag } from '../../log/coordinators/core/lag.ts'
+import { type Outcome } from '../../protocol/core/api/error-code.ts'
 
 /** A group's progress in one partition. */
 export interface GroupProgress extends TopicPartition {
@@ -134,13 +128,13 @@ type Committed = TopicPartition & {
 
 interface TypedGroup {
   readonly group: string
-  readonly isShare: boolean
+  /** Set for a share group. */
+  readonly share: ShareGroups | undefined
 }
 
 export interface GroupAdminDeps {
   readonly cluster: ClusterView
   readonly timeoutMs: number
-  readonly scheduled: ScheduledAdmin
   /** Looks up offsets in some partitions of a topic (`admin.listOffsets`). */
   readonly listOffsets: (
     topic: string,
@@ -189,19 +183,19 @@ export class GroupAdmin {
         assignment.map((entry) => [keyOf(entry), { ...entry, memberId }] as const),
       ),
     )
-    const isShare = described.type === 'share'
-    const committed = await this.#committed({ group, isShare }, topics, deadline)
+    const share = this.#sharesFor(described.type)
+    const committed = await this.#committed({ group, share }, topics, deadline)
     const topicPartitions = new Map<string, TopicPartition>([...owners, ...committed])
     const partitions = await this.#progress([...topicPartitions.values()], options, (entry) => {
-      const memberId = isShare ? undefined : owners.get(keyOf(entry))?.memberId
+      const memberId = share ? undefined : owners.get(keyOf(entry))?.memberId
       const { metadata: _, ...progress } = committed.get(keyOf(entry)) ?? {}
       return { ...progress, ...(memberId !== undefined && { memberId }) }
     })
     const { type, state, assignor: protocol } = described
-    const backlogOf = isShare
-      ? await readScheduledBacklogs(this.#deps.scheduled, options)
-      : undefined
-    const scheduled = backlogOf?.(partitions.map(({ topic }) => topic))
+    const scheduled = await share?.backlogOf(
+      partitions.map(({ topic }) => topic),
+      options,
+    )
     return { group, type, state, protocol, members, partitions, ...(scheduled && { scheduled }) }
   }
 
@@ -215,8 +209,8 @@ export class GroupAdmin {
     const deadline = this.#deadline(options)
     const names = options.topic === undefined ? undefined : [nameOf(options.topic)]
     const topics = await topicsById(this.#deps.cluster, deadline, names)
-    const isShare = await this.#isShare(group, deadline)
-    const committed = await this.#committed({ group, isShare }, topics, deadline)
+    const share = await this.#shareOf(group, deadline)
+    const committed = await this.#committed({ group, share }, topics, deadline)
     const topicPartitions = selectPartitions([...topics.values()], [...committed.values()], options)
     const resets: ResetOffset[] = []
     for (const [topic, partitions] of byTopic(topicPartitions)) {
@@ -236,7 +230,7 @@ export class GroupAdmin {
       }
     }
     if (options.dryRun !== true && resets.length > 0)
-      await this.#commit({ group, isShare }, topics, resets, deadline)
+      await this.#commit({ group, share }, topics, resets, deadline)
     return resets
   }
 
@@ -259,7 +253,7 @@ export class GroupAdmin {
       throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${invalid.to}`)
     if (resets.length === 0) return
     await this.#commit(
-      { group, isShare: await this.#isShare(group, deadline) },
+      { group, share: await this.#shareOf(group, deadline) },
       topics,
       resets,
       deadline,
@@ -279,7 +273,7 @@ export class GroupAdmin {
     // After a lost response, `GROUP_ID_NOT_FOUND` means that the earlier attempt deleted the group.
     if (error?.code !== 'GROUP_ID_NOT_FOUND' || !coordinator.mayHaveHappened())
       throwItemError(error)
-    await warnOfKeptLimits(this.#deps.cluster, group, this.#deadline(options))
+    await this.#deps.cluster.hooks.shareGroups?.onDeleted(group, this.#deadline(options))
   }
 
   /** Deletes a group's offsets for a topic. `GROUP_SUBSCRIBED_TO_TOPIC` while a member subscribes to it. */
@@ -295,10 +289,10 @@ export class GroupAdmin {
     }))
     const request = { groupId: group, partitions }
     const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
-    const isShare = await this.#isShare(group, deadline)
+    const share = await this.#shareOf(group, deadline)
     await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
-      const outcome = isShare
-        ? await alterShareOffsets(coordinator, request, deadline)
+      const outcome = share
+        ? await share.alterOffsets(request, deadline)
         : await coordinator.request('delete-offsets', request, deadline)
       if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
       for (const { error } of outcome.value.partitions) throwItemError(error)
@@ -317,14 +311,9 @@ export class GroupAdmin {
     deadline: Deadline,
   ): Promise<Apis[A]['response'] | undefined> {
     const target = { type: 'group', key: group, createsNothing: true } as const
-    const outcome = await new CoordinatorClient(this.#deps.cluster, target).request(
-      api,
-      request,
-      deadline,
+    return foundIn(
+      await new CoordinatorClient(this.#deps.cluster, target).request(api, request, deadline),
     )
-    if (outcome.ok) return outcome.value
-    if (outcome.code === 'GROUP_ID_NOT_FOUND') return undefined
-    throw new SluiceError(outcome.code, outcome.message)
   }
 
   async #describe(group: string, deadline: Deadline): Promise<DescribedGroup> {
@@ -335,24 +324,23 @@ export class GroupAdmin {
     throw new SluiceError('GROUP_ID_NOT_FOUND', `There is no group ${group}.`)
   }
 
-  async #isShare(group: string, deadline: Deadline): Promise<boolean> {
+  async #shareOf(group: string, deadline: Deadline): Promise<TypedGroup['share']> {
     const response = await this.#read(group, 'describe-groups', { groupIds: [group] }, deadline)
-    return response?.groups[0]?.type === 'share'
+    return this.#sharesFor(response?.groups[0]?.type)
+  }
+
+  #sharesFor(type: GroupType | undefined): TypedGroup['share'] {
+    return type === 'share' ? this.#deps.cluster.hooks.shareGroups : undefined
   }
 
   /** The committed offsets of the group, by `keyOf`. */
   async #committed(
-    { group, isShare }: TypedGroup,
+    { group, share }: TypedGroup,
     topics: ReadonlyMap<TopicId, Topic>,
     deadline: Deadline,
   ): Promise<ReadonlyMap<string, Committed>> {
-    if (isShare) {
-      const response = await this.#read(
-        group,
-        'describe-share-offsets',
-        { groupId: group },
-        deadline,
-      )
+    if (share !== undefined) {
+      const response = foundIn(await share.offsets(group, deadline))
       const topicPartitions = (response?.partitions ?? []).flatMap((one) =>
         shareProgressOf(one, topics),
       )
@@ -433,13 +421,13 @@ export class GroupAdmin {
   }
 
   async #commit(
-    { group, isShare }: TypedGroup,
+    { group, share }: TypedGroup,
     topics: ReadonlyMap<TopicId, Topic>,
     resets: readonly ResetOffset[],
     deadline: Deadline,
   ): Promise<void> {
     const ids = new Map([...topics.values()].map(({ id, name }) => [name, id]))
-    const known = isShare ? undefined : await this.#committed({ group, isShare }, topics, deadline)
+    const known = share ? undefined : await this.#committed({ group, share }, topics, deadline)
     const partitions = resets.flatMap(({ topic, partition, to, metadata: kept }) => {
       const topicId = ids.get(topic)
       const metadata = kept ?? lastingMetadataOf(known?.get(keyOf({ topic, partition }))?.metadata)
@@ -453,8 +441,8 @@ export class GroupAdmin {
     const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
     // The coordinator may learn of a new topic later than the broker that returned its metadata.
     await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
-      const outcome = isShare
-        ? await alterShareOffsets(coordinator, { groupId: group, partitions: starts }, deadline)
+      const outcome = share
+        ? await share.alterOffsets({ groupId: group, partitions: starts }, deadline)
         : await coordinator.request('commit-offsets', request, deadline)
       if (outcome.ok) {
         for (const { error } of outcome.value.partitions) throwItemError(error)
@@ -467,8 +455,15 @@ export class GroupAdmin {
   }
 }
 
+/** Returns undefined if there is no such group. */
+function foundIn<T>(outcome: Outcome<T>): T | undefined {
+  if (outcome.ok) return outcome.value
+  if (outcome.code === 'GROUP_ID_NOT_FOUND') return undefined
+  throw new SluiceError(outcome.code, outcome.message)
+}
+
 function shareProgressOf(
-  { topicId, partition, startOffset: committed, lag, ...counts }: ShareProgress,
+  { topicId, partition, startOffset: committed, lag, ...counts }: ShareOffset,
   topics: ReadonlyMap<TopicId, Topic>,
 ): readonly Committed[] {
   const topic = topics.get(topicId)?.name

@@ -42,12 +42,13 @@ export async function readGroupFacts(
   const hasQueues = groups.some(({ type }) => type === 'share')
   const names = hasQueues ? await topicsById(cluster, deadline) : undefined
   return mapBounded(concurrencyMax, groups, async ({ groupId: id, type }): Promise<GroupFacts> => {
-    const calls = new CoordinatorClient(cluster, { type: 'group', key: id })
     if (type !== 'streams' && type !== 'share') return { id, type }
+    const calls = new CoordinatorClient(cluster, { type: 'group', key: id })
     const outcome =
       type === 'streams'
         ? await calls.request('describe-groups', { groupIds: [id] }, deadline)
-        : await calls.request('describe-share-offsets', { groupId: id }, deadline)
+        : await cluster.hooks.shareGroups?.offsets(id, deadline)
+    if (outcome === undefined) return { id, type }
     if (!outcome.ok) {
       const error = errorOfRejection(outcome)
       if (error.code === 'GROUP_ID_NOT_FOUND' || isAuthorizationError(error)) return { id, type }

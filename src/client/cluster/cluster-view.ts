@@ -34,25 +34,22 @@ import { type PendingWrites } from '../handler/pending-writes.ts'
 import { IgnoredArguments } from '../ignored-arguments.ts'
 import { withDeadline, checkDeadline, type Deadline } from './deadline.ts'
 import { type TopicPurpose, TopicUses } from '../core/topic-uses.ts'
-import { type LockKeeper } from '../../features/queues/ports/lock-keeper.ts'
 import { fatalErrorOf, isDiagnosed, isTlsFailure, unreachableError } from './refresh-errors.ts'
+import { type ClientHooks } from '../client-hooks.ts'
 
-/** The ports that the SDK uses. */
-export type ClientPorts = Pick<
-  Ports,
-  'clock' | 'entropy' | 'transport' | 'compressor' | 'telemetry'
-> &
-  // State stores and worker threads for Streams, and password hashing. Present only on hosts that support them.
-  Partial<Pick<Ports, 'stores' | 'threads' | 'passwords'>> & {
-    /** Tracks whether a call comes from a handler. If absent, no call is treated as coming from one. */
-    readonly origins?: CallOrigins
-    /** Renews the locks of a queue worker whose event loop is blocked. */
-    readonly lockKeeper?: LockKeeper
-    /** Per-record tracing hooks. If absent, records are not traced. */
-    readonly diagnostics?: Diagnostics
-    /** Prevents a buffer from being detached, as a transfer to a worker thread would do. */
-    readonly markUntransferable?: (buffer: ArrayBufferLike) => void
-  }
+/** The ports that the SDK uses. A feature merges its own into this interface. */
+export interface ClientPorts
+  extends
+    Pick<Ports, 'clock' | 'entropy' | 'transport' | 'compressor' | 'telemetry'>,
+    // State stores and worker threads for Streams, and password hashing. Present only on hosts that support them.
+    Partial<Pick<Ports, 'stores' | 'threads' | 'passwords'>> {
+  /** Tracks whether a call comes from a handler. If absent, no call is treated as coming from one. */
+  readonly origins?: CallOrigins
+  /** Per-record tracing hooks. If absent, records are not traced. */
+  readonly diagnostics?: Diagnostics
+  /** Prevents a buffer from being detached, as a transfer to a worker thread would do. */
+  readonly markUntransferable?: (buffer: ArrayBufferLike) => void
+}
 
 /** Timeout of a metadata request to one broker, after which the next is tried. */
 const metadataTimeoutMs = 2000
@@ -73,6 +70,7 @@ const controllerListener = 'CONTROLLER'
 /** Shared by everything that one client creates. */
 export class ClusterView {
   readonly ports: ClientPorts
+  readonly hooks: ClientHooks
   readonly cache = new MetadataCache()
   /** Notified after each metadata update. */
   readonly learned = new Notifier()
@@ -111,6 +109,7 @@ export class ClusterView {
       readonly bootstrap: readonly Address[]
       readonly connectTimeoutMs: number
       readonly refusedTimeoutMs?: number
+      readonly hooksOf?: (cluster: ClusterView) => ClientHooks
     },
   ) {
     this.ports = ports
@@ -122,6 +121,7 @@ export class ClusterView {
     this.#lifecycle = new Lifecycle(ports.telemetry)
     this.waits = new LongWaits(ports)
     this.ignored = new IgnoredArguments(ports.telemetry)
+    this.hooks = options.hooksOf?.(this) ?? {}
   }
 
   /**

@@ -25,8 +25,8 @@ import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { traceReceive } from './receive-trace.ts'
 import { type Handles } from '../topic-handle.ts'
 import { cancelled, handlerSliceMs } from '../cluster/deadline.ts'
-import { ConsumerSchemas } from '../../features/schemas/client/consumer-schemas.ts'
-import { hasSchemas } from '../../features/schemas/client/schema-serde.ts'
+import { ConsumerSchemas } from './consumer-schemas.ts'
+import { hasSchemas } from '../schema-binding.ts'
 
 /** Limits on the size of a delivered batch, and on the wait for it. */
 export interface BatchLimits {

@@ -9,7 +9,7 @@ import { BatchIterator, type ConsumedRecord, type RecordTracker } from './consum
 import { sluiceErrorOf } from '../errors.ts'
 import { type FetchCollector } from './fetch-collector.ts'
 import { type Handles } from '../topic-handle.ts'
-import { hasSchemas } from '../../features/schemas/client/schema-serde.ts'
+import { hasSchemas } from '../schema-binding.ts'
 
 /** The consumer functions that the iterator needs. */
 export interface IteratorHost {

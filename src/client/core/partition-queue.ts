@@ -10,7 +10,7 @@
  * Invariants: batches are sent in the order in which they were opened, retries first. A run lies within one chunk. Runs
  * are in flight to only one broker at a time. An empty queue holds no memory.
  */
-import { type Due } from '../../features/queues/core/api/scheduled.ts'
+import { type Due } from '../../protocol/core/record/schedule-header.ts'
 import { assert, present } from '../../base/assert.ts'
 import { type NodeId, type PartitionIndex } from '../../base/id.ts'
 import { BatchWriter, type RecordHeader } from '../../protocol/core/record/batch-writer.ts'

@@ -27,7 +27,7 @@ import {
   type ProcessingSignals,
 } from './record-processor.ts'
 import { type RunOptions } from './run-options.ts'
-import { hasSchemas } from '../../features/schemas/client/schema-serde.ts'
+import { hasSchemas } from '../schema-binding.ts'
 
 const handlerCountMax = 64
 /**

@@ -9,7 +9,6 @@ import { inflatedBytesMax } from '../../protocol/core/record/compression.ts'
 import { withTtl } from '../../protocol/core/record/ttl-header.ts'
 import { SluiceError } from '../errors.ts'
 import { checkCount } from '../handler/options.ts'
-import { dueOf } from '../../features/queues/client/schedules/scheduled-router.ts'
 import { type HeadersInput, type ProducerRecord } from '../records.ts'
 import { checkedUtf8 } from '../serde.ts'
 import { type TopicHandle } from '../topic-handle.ts'
@@ -61,14 +60,18 @@ export function encodeRecord<K, V>(
     headers: list,
     timestampMs: timestampMs ?? wallMs,
     bytesMax: checkedSize(recordBytesMax(keyBytes, valueBytes, list), topic.name),
-    due:
-      record.delayMs === undefined &&
-      record.deliverAtMs === undefined &&
-      record.deduplicationId === undefined
-        ? undefined
-        : dueOf(record),
+    due: undefined,
     jsonKeyStart: keyBytes && compositeStartOf(topic.key, keyBytes),
   }
+}
+
+/** Whether the record goes through the producer's `Scheduler`. */
+export function isScheduled(record: ProducerRecord<unknown, unknown>): boolean {
+  return (
+    record.delayMs !== undefined ||
+    record.deliverAtMs !== undefined ||
+    record.deduplicationId !== undefined
+  )
 }
 
 function compositeStartOf(serde: object, key: Uint8Array): number | undefined {

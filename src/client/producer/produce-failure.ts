@@ -4,7 +4,7 @@
  */
 import { isRetriable, outcomeOf, type ErrorCode } from '../../protocol/core/api/error-code.ts'
 import { scheduledTopic } from '../../protocol/core/api/internal-topics.ts'
-import { decodeScheduleHeader } from '../../features/queues/core/api/scheduled.ts'
+import { decodeScheduleHeader } from '../../protocol/core/record/schedule-header.ts'
 import { type PartitionQueue, type PendingBatch } from '../core/partition-queue.ts'
 import { needsMetadataRefresh } from '../core/retry-policy.ts'
 import { readRecords } from '../../protocol/core/record/batch-reader.ts'

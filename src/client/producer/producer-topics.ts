@@ -11,19 +11,13 @@ import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { missingPermissions, withMissingPermissions } from '../cluster/permissions.ts'
 import { type ProduceSender } from './produce-sender.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
-import { type Progress, type WaitingCall, type WaitingCalls } from './waiting-calls.ts'
-import { ProducerSchemas } from '../../features/schemas/client/producer-schemas.ts'
-
-/** A topic that a producer writes to. */
-export interface ProducerTopic {
-  readonly name: string
-  queues: TopicQueues<Delivery> | undefined
-  isResolving: boolean
-  /** The error and time of a failed lookup. */
-  failure?: { readonly error: SluiceError; readonly atMs: number }
-  /** The wait queue, in call order. */
-  readonly waiting: Set<WaitingCall>
-}
+import {
+  type Progress,
+  type WaitingCall,
+  type WaitingCalls,
+  type ProducerTopic,
+} from './waiting-calls.ts'
+import { ProducerSchemas } from './producer-schemas.ts'
 
 interface ProducerTopicsDeps {
   readonly sender: ProduceSender

@@ -3,7 +3,7 @@
  * sender. `send` allocates one promise per record, while `sendMany` keeps no per-record state.
  *
  * Invariants: the records of one topic enter the accumulator in call order, even if calls had to wait, unless
- * `KeySequencer` holds them. A waiting call holds one entry in its topic's wait queue.
+ * the scheduler holds them. A waiting call holds one entry in its topic's wait queue.
  */
 import { type TopicQueues } from '../core/accumulator.ts'
 import { idleMsMax } from '../core/producer-sequences.ts'
@@ -12,7 +12,7 @@ import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { PendingWrites } from '../handler/pending-writes.ts'
 import { type Delivery, isAwaited } from './deliveries.ts'
-import { copyOf, encodeRecord, iteratorOf, partitionFor } from './encode-record.ts'
+import { copyOf, encodeRecord, iteratorOf, partitionFor, isScheduled } from './encode-record.ts'
 import {
   partiallyAcceptedError,
   partiallyRejectedError,
@@ -20,8 +20,6 @@ import {
   sluiceErrorOf,
 } from '../errors.ts'
 import { withOrderedKey } from './json-keys.ts'
-import { KeySequencer } from './key-sequencer.ts'
-import { ScheduledRouter } from '../../features/queues/client/schedules/scheduled-router.ts'
 import { RecordFieldChecker } from './record-field-checker.ts'
 import { ProduceSender, type WriteGuard } from './produce-sender.ts'
 import {
@@ -34,14 +32,19 @@ import {
   type SendResult,
 } from '../records.ts'
 import { type SendManyHost, SendManyCall, trackingHost } from './send-many.ts'
-import { SendOutcomes } from './send-outcomes.ts'
 import { sendManyTraceOf, type SendTrace, sendTraceOf } from './send-trace.ts'
 import { handleOf, type TopicHandle } from '../topic-handle.ts'
-import { ProducerTopics, type ProducerTopic } from './producer-topics.ts'
+import { ProducerTopics } from './producer-topics.ts'
 import { Transactions, type Transaction } from './transaction.ts'
-import { WaitingCalls, type Progress, type WaitingCall } from './waiting-calls.ts'
+import {
+  WaitingCalls,
+  type Progress,
+  type WaitingCall,
+  type ProducerTopic,
+} from './waiting-calls.ts'
 import { withDeadline, cancelled, deadlineOf } from '../cluster/deadline.ts'
-import { afterIds, type PendingIds } from '../../features/schemas/client/producer-schemas.ts'
+import { afterIds, type PendingIds } from './producer-schemas.ts'
+import { type Scheduler } from './scheduler.ts'
 
 /** Maximum bytes that `sendMany` accepts in one event loop turn, so that the socket gets to run too. */
 const turnBytesMax = 1_048_576
@@ -84,8 +87,8 @@ export class Producer {
   readonly #waiting: WaitingCalls
   readonly #waitReason = (): unknown => this.#cluster.waits.reason()
   readonly #fields: RecordFieldChecker
-  readonly #sequencer: KeySequencer
-  readonly #outcomes: SendOutcomes
+  /** Undefined until the first scheduled record. */
+  #scheduler: Scheduler | undefined
   /** The wall-clock time of the last record. */
   #encodedAtMs = Infinity
   readonly #sendManyHost: SendManyHost = {
@@ -131,19 +134,6 @@ export class Producer {
       lifecycle,
       timeoutMs: options.deliveryTimeoutMs,
       onKnown: this.#admit.bind(this),
-    })
-    this.#outcomes = new SendOutcomes(cluster, lifecycle, this.#sender.progressed)
-    const router = new ScheduledRouter(cluster, this.#topics, options, this.#outcomes)
-    this.#sequencer = new KeySequencer({
-      cluster,
-      options,
-      wake: this.#admitSoon.bind(this),
-      lifecycle,
-      isReady: () => router.isReady(),
-      append: (record) => {
-        const to = record.input.due === undefined ? record : router.route(record, record.input.due)
-        return to !== undefined && this.#buffer(to.topic, to.input, to.partition, to.delivery)
-      },
     })
     this.#lifecycle.spawn('admit', async (signal) => this.#admitLoop(signal))
   }
@@ -364,15 +354,19 @@ export class Producer {
       const isWaiting = producerTopics.some(({ line: producerTopic, waiting }) =>
         waiting.some((call) => producerTopic.waiting.has(call)),
       )
-      if (isWaiting || !(isSequenced ??= this.#sequencer.snapshot())()) return false
+      if (isWaiting) return false
+      isSequenced ??= this.#scheduler?.sequencer.snapshot() ?? (() => true)
+      if (!isSequenced()) return false
       acceptedAtMs ??= clock.nowMs()
       if (this.#sender.accumulator.hasIncompleteUntil(acceptedAtMs)) return false
-      hasOutcomes ??= this.#outcomes.snapshot()
+      hasOutcomes ??= this.#scheduler?.outcomes.snapshot() ?? (() => true)
       return hasOutcomes()
     }
     const ending = { clock, what: 'the flush', outcome: 'unknown', why: this.#waitReason } as const
     const countLeft = (): number =>
-      this.#waitingCount() + this.#sender.accumulator.unsettledCount + this.#outcomes.count
+      this.#waitingCount() +
+      this.#sender.accumulator.unsettledCount +
+      (this.#scheduler?.outcomes.count ?? 0)
     let left = { count: countLeft(), atMs: clock.nowMs() }
     // With no time left, nothing more is sent, since no response could arrive.
     const hasTime = deadline.atMs > clock.nowMs()
@@ -391,11 +385,12 @@ export class Producer {
   }
 
   #waitingCount(): number {
-    return this.#waiting.count + this.#sequencer.heldCount
+    return this.#waiting.count + (this.#scheduler?.sequencer.heldCount ?? 0)
   }
 
   #throwUnawaitedFailure(): void {
-    const failure = this.#sender.takeUnawaitedFailure() ?? this.#sequencer.takeUnawaitedFailure()
+    const failure =
+      this.#sender.takeUnawaitedFailure() ?? this.#scheduler?.sequencer.takeUnawaitedFailure()
     if (failure === undefined) return
     // A loop that marks its record after this error has dealt with it.
     for (const writes of this.#loopWrites()) writes.takeFailure()
@@ -431,7 +426,7 @@ export class Producer {
     }
     const error = new SluiceError('CLOSED', 'the producer was closed before it accepted the record')
     this.#topics.end(error)
-    this.#sequencer.end(error)
+    this.#scheduler?.sequencer.end(error)
     this.#sender.stop()
     await this.#lifecycle.close()
     if (failure !== undefined) throw sluiceErrorOf(failure, 'closing the producer')
@@ -468,9 +463,27 @@ export class Producer {
     if (atMs - this.#encodedAtMs > idleMsMax) this.#sender.accumulator.resumed(atMs)
     this.#encodedAtMs = atMs
     const added = this.#cluster.ports.diagnostics?.sending(topic.name, record)
-    const input = encodeRecord(topic, record, atMs, added)
+    const encoded = encodeRecord(topic, record, atMs, added)
+    const input = isScheduled(record)
+      ? { ...encoded, due: (this.#scheduler ??= this.#newScheduler()).dueOf(record) }
+      : encoded
     this.#fields.observe(record, topic.name)
     return input
+  }
+
+  #newScheduler(): Scheduler {
+    const { newScheduler } = this.#cluster.hooks
+    if (newScheduler === undefined)
+      throw new SluiceError('INVALID_ARGUMENT', 'this client cannot send scheduled records')
+    return newScheduler({
+      options: this.#options,
+      lifecycle: this.#lifecycle,
+      topicOf: (name) => this.#topics.of(name),
+      buffer: ({ topic, input, partition, delivery }) =>
+        this.#buffer(topic, input, partition, delivery),
+      wake: this.#admitSoon.bind(this),
+      progressed: this.#sender.progressed,
+    })
   }
 
   /**
@@ -528,8 +541,9 @@ export class Producer {
     try {
       input = withOrderedKey(this.#cluster, queues.name, encoded)
       partition = partitionFor(input.key, explicit, queues.name, queues.partitionCount)
-      if (input.due !== undefined || this.#sequencer.isActive)
-        return this.#sequencer.accept({ topic: queues, partition, input, delivery })
+      const sequencer = this.#scheduler?.sequencer
+      if (sequencer !== undefined && (input.due !== undefined || sequencer.isActive))
+        return sequencer.accept({ topic: queues, partition, input, delivery })
     } catch (cause) {
       this.#cluster.refreshSoon() // the partition may have just been added
       if (!isAwaited(delivery)) throw cause
@@ -570,7 +584,7 @@ export class Producer {
 
   /** Lets the calls at the head of each topic's wait queue append as much as they can. */
   #admit(): void {
-    if (this.#sequencer.advance()) this.#sender.progressed.notify()
+    if (this.#scheduler?.sequencer.advance() === true) this.#sender.progressed.notify()
     const nowMs = this.#cluster.ports.clock.nowMs()
     // Rotates the first topic, so that one topic does not take all the freed buffer space.
     const producerTopics = [...this.#topics.all()]

@@ -9,6 +9,17 @@ import { SluiceError } from '../errors.ts'
 /** How far a call got: it appended everything, ran out of buffer space, or used up this event loop turn. */
 export type Progress = 'done' | 'no-memory' | 'turn-over'
 
+/** A topic that a producer writes to. */
+export interface ProducerTopic {
+  readonly name: string
+  queues: TopicQueues<Delivery> | undefined
+  isResolving: boolean
+  /** The error and time of a failed lookup. */
+  failure?: { readonly error: SluiceError; readonly atMs: number }
+  /** The wait queue, in call order. */
+  readonly waiting: Set<WaitingCall>
+}
+
 /** A call in a topic's wait queue. */
 export interface WaitingCall {
   /** Appends as many of the call's records as possible. */

@@ -2,12 +2,11 @@
 import { choice, int, text } from '../../config/define.ts'
 import { formats } from '../../config/formats.ts'
 import { type SettingRules } from '../../config/setting-rules.ts'
+import { tableModeKey, tableNameKey } from '../../cluster/ownership/core/names.ts'
 
 const mib = 1024 * 1024
 
 export const warehouseKey = 'iceberg.warehouse.url'
-export const tableModeKey = 'sluice.iceberg.mode'
-export const tableNameKey = 'sluice.iceberg.name'
 export const tableRetentionKey = 'sluice.iceberg.retention.ms'
 
 const tableName = {

@@ -12,7 +12,7 @@ import {
   messageIn,
   protobufLibrary,
 } from '../../../src/features/schemas/host/protobuf-library.ts'
-import { bindingOf } from '../../../src/features/schemas/client/schema-serde.ts'
+import { bindingOf } from '../../../src/client/schema-binding.ts'
 import { type Row, type Suite } from '../row.ts'
 import { rowOf } from '../alternate.ts'
 

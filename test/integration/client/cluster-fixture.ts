@@ -4,7 +4,8 @@
  */
 import { present } from '../../../src/base/assert.ts'
 import { openSimHost } from '../../../src/host/system/sim-host.ts'
-import { ClusterClient, type ClientOptions } from '../../../src/client/client.ts'
+import { type ClientOptions } from '../../../src/client/client.ts'
+import { PortableClient } from '../../portable-client.ts'
 import { type ClientPorts } from '../../../src/client/cluster/cluster-view.ts'
 import { type Ports } from '../../../src/ports/ports.ts'
 import { sleep } from '../../../src/runtime/sleep.ts'
@@ -18,14 +19,14 @@ import { SimScheduler } from '../../../src/testkit/sim/runtime/sim-scheduler.ts'
 export interface ClusterFixture {
   readonly cluster: SimCluster
   /** `ports` overrides individual ports of the simulator for this client. */
-  readonly newClient: (options?: ClientOptions, ports?: Partial<ClientPorts>) => ClusterClient
+  readonly newClient: (options?: ClientOptions, ports?: Partial<ClientPorts>) => PortableClient
   readonly sleep: (ms: number) => Promise<void>
   /** Waits until the condition holds, and throws after one minute. */
   readonly until: (condition: () => boolean) => Promise<void>
   readonly nowMs: () => number
   /** Returns the node that leads a partition according to the metadata. */
   readonly leaderOf: (
-    client: ClusterClient,
+    client: PortableClient,
     topic: string,
     partition: number,
   ) => Promise<ClusterNode>
@@ -115,7 +116,7 @@ function fixtureOf(cluster: SimCluster): ClusterFixture {
     cluster,
     newClient: (options = {}, ports = {}) => {
       const bootstrap = cluster.bootstrap().map((address) => `${address.host}:${address.port}`)
-      return new ClusterClient({ ...cluster.clientPorts(), ...ports }, { bootstrap, ...options })
+      return new PortableClient({ ...cluster.clientPorts(), ...ports }, { bootstrap, ...options })
     },
     sleep: async (ms) => sleep(clock, ms),
     until: async (condition) => {

@@ -7,7 +7,7 @@ import { TestCluster, type TestClusterOptions } from '../../../src/testkit/index
 import { present } from '../../../src/base/assert.ts'
 import { type ApiName } from '../../../src/protocol/core/api/apis.ts'
 import { type Outcome } from '../../../src/protocol/core/api/error-code.ts'
-import { ClusterClient } from '../../../src/client/client.ts'
+import { PortableClient } from '../../portable-client.ts'
 import { Channel, type Transport } from '../../../src/ports/transport.ts'
 import { type ClusterFixture } from './cluster-fixture.ts'
 
@@ -52,7 +52,7 @@ export async function onTestCluster(
       clientPorts,
     },
     newClient: (given = {}, ports = {}) =>
-      new ClusterClient(
+      new PortableClient(
         { ...clientPorts(), telemetry: { log: () => undefined }, ...ports },
         { bootstrap, ...given },
       ),

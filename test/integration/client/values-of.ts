@@ -1,10 +1,10 @@
 /** Reads a whole topic, to check what transactions left in it. */
-import { type ClusterClient } from '../../../src/client/client.ts'
+import { type PortableClient } from '../../portable-client.ts'
 import { serde } from '../../../src/client/serde.ts'
 
 /** Appends the sentinel value `end`, and returns all values before the first such sentinel. */
 export async function valuesOf(
-  client: Pick<ClusterClient, 'consumer' | 'producer' | 'topic'>,
+  client: Pick<PortableClient, 'consumer' | 'producer' | 'topic'>,
   topic: string,
   isolation: 'committed' | 'uncommitted' = 'committed',
 ): Promise<readonly string[]> {

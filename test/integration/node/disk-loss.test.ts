@@ -4,12 +4,12 @@
  */
 import { expect, test } from 'vitest'
 import { present } from '../../../src/base/assert.ts'
-import { type ClusterClient } from '../../../src/client/client.ts'
+import { type PortableClient } from '../../portable-client.ts'
 import { formatLost, recoverOnBest } from '../../sim/scenarios/recovery/operator.ts'
 import { onCluster, type ClusterFixture } from '../client/cluster-fixture.ts'
 
 class Outage {
-  readonly client: ClusterClient
+  readonly client: PortableClient
   readonly fixture: ClusterFixture
 
   constructor(fixture: ClusterFixture) {

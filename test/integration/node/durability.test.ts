@@ -1,7 +1,7 @@
 /** Tests what each disk holds after a power loss. The disks are read directly, so replication cannot hide a loss. */
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../src/base/id.ts'
-import { type ClusterClient } from '../../../src/client/client.ts'
+import { type PortableClient } from '../../portable-client.ts'
 import { LogDirectory } from '../../../src/log/storage/log-directory.ts'
 import { dataStorageSettings } from '../../../src/log/storage/storage-settings.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
@@ -61,9 +61,9 @@ test.each([1, 2, 3])(
 
 /** Each call makes a coordinator write one record to its internal topic. */
 const coordinatorWrites = {
-  'offset commit': async (client: ClusterClient, index: number) =>
+  'offset commit': async (client: PortableClient, index: number) =>
     client.admin.groups.resetOffsets(`group-${index}`, 'earliest', { topic: 'empty' }),
-  'transactional ID': async (client: ClusterClient, index: number) =>
+  'transactional ID': async (client: PortableClient, index: number) =>
     client.producer({ transactionalId: `id-${index}` }).transaction(async () => Promise.resolve()),
 }
 

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type ApiName } from '../../../src/protocol/core/api/apis.ts'
 import { type ErrorCode, reject } from '../../../src/protocol/core/api/error-code.ts'
-import { ClusterClient } from '../../../src/client/client.ts'
+import { PortableClient } from '../../portable-client.ts'
 import { TransportFault } from '../../../src/ports/fault.ts'
 import { type BrokerFixture, withBrokers } from '../log/broker/broker-fixture.ts'
 import { type Interceptor, interceptedTransport } from '../client/start-cluster.ts'
@@ -17,7 +17,7 @@ const codes: readonly ErrorCode[] = [
 interface Loop {
   readonly api: ApiName
   /** Gives the retry loop something to request. Topic `t` is on brokers 1 and 2, and `u` is on broker 2. */
-  readonly begin?: (fixture: BrokerFixture, client: ClusterClient) => unknown
+  readonly begin?: (fixture: BrokerFixture, client: PortableClient) => unknown
   /** The request succeeds, but with an error for each partition. */
   readonly isPerPartition?: true
 }
@@ -28,7 +28,7 @@ function restart(fixture: BrokerFixture): void {
 }
 
 /** The send is abandoned when its client closes. */
-function send(_: BrokerFixture, client: ClusterClient): void {
+function send(_: BrokerFixture, client: PortableClient): void {
   client
     .producer()
     .send('t', { value: 'x' })
@@ -81,7 +81,7 @@ test.each(
         await fixture.topic('t', [1, 2])
         await fixture.topic('u', [2])
         const bootstrap = fixture.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-        const client = new ClusterClient(fixture.cluster.clientPorts(), { bootstrap })
+        const client = new PortableClient(fixture.cluster.clientPorts(), { bootstrap })
         now = () => fixture.nowMs()
         begin?.(fixture, client)
         await fixture.until(() => rejectedAtMs !== undefined)

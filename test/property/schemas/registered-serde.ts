@@ -3,7 +3,7 @@ import { type Client, type Serde } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
 import { schemaIdAt } from '../../../src/protocol/core/record/schema-id.ts'
 import { schemaCacheOf } from '../../../src/features/schemas/client/schema-cache.ts'
-import { bindingOf } from '../../../src/features/schemas/client/schema-serde.ts'
+import { bindingOf } from '../../../src/client/schema-binding.ts'
 
 const deadlineOf = (client: Client) => ({ atMs: client.connection().ports.clock.nowMs() + 60_000 })
 

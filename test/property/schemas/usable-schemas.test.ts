@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, serde } from '../../../src/app/sdk/index.ts'
-import { ReadableRecords } from '../../../src/app/sdk/readable-records.ts'
+import { ReadableRecords } from '../../../src/features/schemas/admin/readable-records.ts'
 import { type TestCluster } from '../../../src/testkit/index.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { StepBudget } from '../../../src/base/step-budget.ts'

@@ -3,7 +3,7 @@ import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../protocol/core/api/consumer-groups.ts'
 import { type DescribedLogDir } from '../../../protocol/core/api/log-directories.ts'
 import { type SharedProgress } from '../../../client/admin/group-admin.ts'
-import { type ScheduledBacklog } from '../../../features/queues/client/schedules/scheduled-backlog.ts'
+import { type ScheduledBacklog } from '../../../client/client-hooks.ts'
 
 /** Offsets are undefined if there is no leader, or if it has not responded for a while. */
 export interface PolledPartition {

@@ -102,6 +102,11 @@ export const settledTopicConfigs = {
   'cleanup.policy': 'delete',
 } as const
 
+/** The topic config that gives a topic an Iceberg table. */
+export const tableModeKey = 'sluice.iceberg.mode'
+/** The topic config that names its Iceberg table. */
+export const tableNameKey = 'sluice.iceberg.name'
+
 /** The group config that names the dead-letter topic to which brokers write for a share group. */
 export const deadLetterKey = 'errors.deadletterqueue.topic.name'
 

@@ -239,7 +239,7 @@ async function encodeField(
     if (message === undefined) return json
     throw new CommandError('USAGE', `${topic} has no ${side} schema: add --${side}-schema-id.`)
   }
-  const { ReadableRecords } = await import('../../../app/sdk/readable-records.ts')
+  const { ReadableRecords } = await import('../../schemas/admin/readable-records.ts')
   const records = new ReadableRecords(client, { logicalTypes: options.logicalTypes })
   try {
     return await records.write({ schemaId, json, ...(message !== undefined && { message }) }, side)

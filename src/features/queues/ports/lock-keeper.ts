@@ -23,3 +23,10 @@ export interface LockKeeper {
   /** Replaces the plan of the worker `id`. Undefined removes it. */
   readonly update: (id: string, plan: LockPlan | undefined) => void
 }
+
+declare module '../../../client/cluster/cluster-view.ts' {
+  interface ClientPorts {
+    /** Renews the locks of a queue worker whose event loop is blocked. */
+    readonly lockKeeper?: LockKeeper
+  }
+}

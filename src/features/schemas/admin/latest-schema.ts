@@ -1,5 +1,5 @@
 /** Finds the schema that encodes a key or value for which the user named none. */
-import { subjectOf } from '../core/wire-format.ts'
+import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { type Client } from '../../../app/sdk/client.ts'
 

@@ -17,7 +17,7 @@ import { validationKeys } from '../settings.ts'
 import { decompressedLog } from './decompressed-log.ts'
 import { SchemaRegistry } from './schema-registry.ts'
 import { type SchemaRequirements } from '../../../log/partitions/core/schema-requirements.ts'
-import { subjectOf } from '../core/wire-format.ts'
+import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 
 export class SchemaService implements BrokerService {
   readonly registry: SchemaRegistry

@@ -15,7 +15,7 @@ import {
 } from '../../../base/json-value.ts'
 import { SluiceError, sluiceErrorOf } from '../../../client/errors.ts'
 import { type Client } from '../../../app/sdk/client.ts'
-import { ReadableRecords, type ReadableValue } from '../../../app/sdk/readable-records.ts'
+import { ReadableRecords, type ReadableValue } from '../admin/readable-records.ts'
 import {
   type EncodedFields,
   jsonOf,

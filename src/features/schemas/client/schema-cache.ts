@@ -9,6 +9,7 @@ import { requestAnyBroker } from '../../../client/cluster/request-any-broker.ts'
 import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { type Deadline } from '../../../client/cluster/deadline.ts'
+import { type KnownSchemas, type SchemaLookup } from '../../../client/schema-binding.ts'
 
 /**
  * An unknown ID is looked up again after this time, because a mirrored `_schemas` topic may lag behind mirrored
@@ -25,7 +26,7 @@ export function schemaCacheOf(cluster: ClusterView): SchemaCache {
   return known
 }
 
-export class SchemaCache {
+export class SchemaCache implements KnownSchemas {
   readonly #cluster: ClusterView
   readonly #found = new Map<number, WriterSchema>()
   readonly #missing = new RecentMap<number, { readonly why: string; readonly atMs: number }>(
@@ -71,7 +72,7 @@ export class SchemaCache {
   /** Registers or looks up a schema and the files that it imports, and returns its ID. */
   async idOf(
     { type, file }: Pick<SchemaCodec<unknown>, 'type' | 'file'>,
-    options: { readonly subject: string; readonly registers: boolean; readonly deadline: Deadline },
+    options: SchemaLookup,
   ): Promise<number> {
     const { registers, deadline } = options
     const done = new Map<string, SubjectVersion>()

@@ -1,22 +1,27 @@
 /**
  * Serdes that use a registered schema. Such a serde is only a description: schema IDs are specific to a cluster, so
- * each producer or consumer uses a copy bound to its client (`producer-schemas.ts`, `consumer-schemas.ts`). A
+ * each producer or consumer uses a copy bound to its client (`client/schema-binding.ts`). A
  * topology's operators keep the original serde, so a Streams application binds that serde itself for as long as it
  * runs. An unbound serde throws, except in the test driver.
  */
 import { markJson } from '../../../base/json-key.ts'
+import { isOfflineAllowed, withFormat, type Serde } from '../../../base/serde.ts'
 import {
-  isOfflineAllowed,
-  innermostSerde,
-  withFormat,
-  withInnermostSerde,
-  type Serde,
-} from '../../../base/serde.ts'
-import { subjectOf } from '../core/wire-format.ts'
-import { schemaHeaderBytes, schemaIdAt } from '../../../protocol/core/record/schema-id.ts'
+  schemaHeaderBytes,
+  schemaIdAt,
+  subjectOf,
+} from '../../../protocol/core/record/schema-id.ts'
 import { type SchemaCodec } from '../ports/schema-codec.ts'
 import { SluiceError } from '../../../client/errors.ts'
-import { type SchemaCache } from './schema-cache.ts'
+import { type SchemaCache, schemaCacheOf } from './schema-cache.ts'
+import {
+  noId,
+  type SchemaBinding,
+  type SchemaLookup,
+  withBinding,
+} from '../../../client/schema-binding.ts'
+import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
+import { requestAnyBroker } from '../../../client/cluster/request-any-broker.ts'
 
 /** Schema registry options of a serde. */
 export interface RegistryOptions {
@@ -26,52 +31,9 @@ export interface RegistryOptions {
   readonly subject?: string | ((topic: string) => string)
 }
 
-/**
- * The placeholder schema ID in records of the test driver, and in records that are waiting for their ID. It never
- * reaches a cluster.
- */
-export const noId = 0
-
-const bindings = new WeakMap<object, SchemaBinding<unknown>>()
-/** Keeps programs without schemas fast: they only check this flag, once per send and per batch. */
-let isAnyCreated = false
-
 export function schemaSerde<T>(codec: SchemaCodec<T>, options: RegistryOptions): Serde<T> {
-  const binding = new SchemaBinding(codec, options)
-  bindings.set(binding.serde, binding as SchemaBinding<unknown>)
-  isAnyCreated = true
-  return withFormat(`${codec.type} of the registry`, binding.serde)
-}
-
-/** Returns the schema binding inside a serde, if it has one. */
-export function bindingOf(serde: object): SchemaBinding<unknown> | undefined {
-  return bindings.get(innermostSerde(serde))
-}
-
-export function hasAnySchemaSerde(): boolean {
-  return isAnyCreated
-}
-
-export function hasSchemas({
-  key,
-  value,
-}: {
-  readonly key: object
-  readonly value: object
-}): boolean {
-  return isAnyCreated && (bindingOf(key) ?? bindingOf(value)) !== undefined
-}
-
-/** Returns a copy of the serde in which the inner schema serde is replaced by the result of `bind`. */
-export function boundSerde<T>(
-  serde: Serde<T>,
-  bind: (binding: SchemaBinding<unknown>) => Serde<unknown>,
-): Serde<T> {
-  const binding = bindingOf(serde)
-  if (binding === undefined) return serde
-  const bound = bind(binding)
-  bindings.set(bound, binding)
-  return withInnermostSerde(serde, bound)
+  const binding = new RegistryBinding(codec, options)
+  return withFormat(`${codec.type} of the registry`, withBinding(binding, binding.serde))
 }
 
 /** The Streams applications, all of one cluster, that hold a serde. */
@@ -83,7 +45,7 @@ interface Holders<T> {
   id: number | undefined
 }
 
-export class SchemaBinding<T> {
+class RegistryBinding<T> implements SchemaBinding {
   readonly codec: SchemaCodec<T>
   readonly registers: boolean
   readonly serde: Serde<T>
@@ -108,6 +70,39 @@ export class SchemaBinding<T> {
   subjectFor(topic: string, side: 'key' | 'value'): string {
     const subject = this.#subject ?? subjectOf(topic, side)
     return typeof subject === 'string' ? subject : subject(topic)
+  }
+
+  async idIn(cluster: ClusterView, lookup: SchemaLookup): Promise<number> {
+    return schemaCacheOf(cluster).idOf(this.codec, lookup)
+  }
+
+  async dryRunIdIn(cluster: ClusterView, lookup: SchemaLookup): Promise<number | undefined> {
+    const { subject, registers, deadline } = lookup
+    try {
+      return await this.idIn(cluster, { ...lookup, registers: false })
+    } catch (cause) {
+      const isNew =
+        cause instanceof SluiceError &&
+        ['SUBJECT_NOT_FOUND', 'SCHEMA_NOT_FOUND'].includes(cause.code)
+      if (!isNew || !registers) throw cause
+    }
+    const { type, file } = this.codec
+    // The registry can check a schema with imports only once those are registered.
+    if (file.imports.length > 0) return undefined
+    const request = { subject, schema: { type, text: file.text, references: [] } }
+    const { problems } = await requestAnyBroker(cluster, 'check-schema', request, { deadline })
+    if (problems.length === 0) return undefined
+    const message = [`The schema is incompatible with ${subject}.`, ...problems].join('\n')
+    throw new SluiceError('INCOMPATIBLE_SCHEMA', message)
+  }
+
+  schemasOf(cluster: ClusterView): SchemaCache {
+    return schemaCacheOf(cluster)
+  }
+
+  boundTo(cluster: ClusterView, idOf: () => number, isValue = false): Serde<unknown> {
+    // It only replaces `serde`, which has the same type.
+    return this.bound(idOf, [schemaCacheOf(cluster)], isValue) as Serde<unknown>
   }
 
   /**
@@ -135,23 +130,20 @@ export class SchemaBinding<T> {
     })
   }
 
-  /** Binds the serde itself to an application's cluster, until the returned function is called. */
-  hold(by: {
-    readonly clusterId: string | undefined
-    readonly known: SchemaCache
-    readonly id: number | undefined
-  }): () => void {
-    const holders = this.#holders ?? this.#newHolders(by.clusterId)
-    if (holders.clusterId !== by.clusterId) {
+  hold(cluster: ClusterView, id: number | undefined): () => void {
+    const { clusterId } = cluster.cache
+    const known = schemaCacheOf(cluster)
+    const holders = this.#holders ?? this.#newHolders(clusterId)
+    if (holders.clusterId !== clusterId) {
       const message =
         'this serde is already in use with another cluster, and schema IDs are specific to a cluster: create one serde per cluster'
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     this.#holders = holders
-    holders.id ??= by.id
-    holders.known.push(by.known)
+    holders.id ??= id
+    holders.known.push(known)
     return () => {
-      holders.known.splice(holders.known.indexOf(by.known), 1)
+      holders.known.splice(holders.known.indexOf(known), 1)
       if (holders.known.length === 0) this.#holders = undefined
     }
   }

@@ -6,11 +6,6 @@ import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes
 import { depthMax } from '../../../base/step-budget.ts'
 import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
 
-/** The subject for a topic's keys or values, as in Confluent's `TopicNameStrategy`. */
-export function subjectOf(topic: string, side: 'key' | 'value'): string {
-  return `${topic}-${side}`
-}
-
 /**
  * Encodes Protobuf message indexes: `[1, 0]` is the first message nested in the second. `[0]` is shortened to a single
  * 0 byte.

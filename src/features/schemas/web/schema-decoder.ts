@@ -6,7 +6,7 @@ import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { StepBudget } from '../../../base/step-budget.ts'
 import { type JsonBytes, type RecordView } from '../../../protocol/http/core/views.ts'
 import { sleep } from '../../../runtime/sleep.ts'
-import { type ReadableValue } from '../../../app/sdk/readable-records.ts'
+import { type ReadableValue } from '../admin/readable-records.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
 import {
   decodedCharactersMax,
@@ -24,7 +24,7 @@ export async function schemaDecoderFor(
   const { listen, started } = access.shared
   if (listen.topics?.idOf(schemasTopic) === undefined)
     return async (records) => Promise.resolve(records)
-  const { ReadableRecords } = await import('../../../app/sdk/readable-records.ts')
+  const { ReadableRecords } = await import('../admin/readable-records.ts')
   const readable = new ReadableRecords(access.client(), { logicalTypes })
   const { clock } = started.ports
   const read = async (field: JsonBytes): Promise<ReadableValue | undefined> => {

@@ -8,7 +8,7 @@ import {
   topicOfSubject,
 } from '../core/api/schemas.ts'
 import { validateSubject } from '../core/registry/registration.ts'
-import { subjectOf } from '../core/wire-format.ts'
+import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 import { commandLine, shellWord } from '../../../base/command-line.ts'
 import { type SubjectView, type VersionRow } from '../core/views/schema-views.ts'
 import { SluiceError } from '../../../client/errors.ts'

@@ -67,7 +67,7 @@ export { OperatorError, TopologyError } from '../core/topology/topology-error.ts
 export { type Topology } from '../core/topology/topology.ts'
 export { type Serde, type Windowed } from '../../../base/serde.ts'
 export { type StandardSchema } from '../../../client/validated-json.ts'
-export { serde } from '../../../app/sdk/serde.ts'
+export { serde } from '../../exports.ts'
 export { topic, type TopicHandle, type TopicSerdes } from '../../../client/topic-handle.ts'
 export { type ModuleUrl, StreamsApp } from '../client/streams-app.ts'
 export {

@@ -2,16 +2,14 @@
  * The host's ports that need further files of the package: state stores and threads. The build of `sluice-client`
  * replaces this module with one that supplies none.
  */
-import { threadLockKeeper } from '../../queues/host/lock-keeper.ts'
 import { workerThreads } from '../../../host/system/threads/worker-threads.ts'
 import { type ClientPorts } from '../../../client/cluster/cluster-view.ts'
 import { type KeyValueStores } from '../../../ports/key-value-store.ts'
+import { type ClientCopy } from '../../../app/sdk/sdk-feature.ts'
 
 /** Entry point of the Streams worker threads. The build compiles it along with this file. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const threadProgram = new URL(`./thread.${extension}`, import.meta.url).href
-
-const lockProgram = new URL(`../../queues/sdk/lock-thread.${extension}`, import.meta.url)
 
 /** Loads LevelDB only when a program opens a state store. */
 const lazyStores: KeyValueStores = {
@@ -25,14 +23,7 @@ const lazyStores: KeyValueStores = {
   },
 }
 
-/** Each thread creates its own client from `clientOptions`. `lastToken` is what a token callback last returned. */
-export function streamsPorts(
-  clientOptions: object,
-  lastToken: () => string | undefined,
-): Pick<ClientPorts, 'stores' | 'threads' | 'lockKeeper'> {
-  const lockKeeper = threadLockKeeper(lockProgram, () => {
-    const token = lastToken()
-    return token === undefined ? clientOptions : { ...clientOptions, sasl: { token } }
-  })
-  return { stores: lazyStores, threads: workerThreads(threadProgram, clientOptions), lockKeeper }
+/** Each thread creates its own client. */
+export function streamsPorts({ options }: ClientCopy): Pick<ClientPorts, 'stores' | 'threads'> {
+  return { stores: lazyStores, threads: workerThreads(threadProgram, options) }
 }

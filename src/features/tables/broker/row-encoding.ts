@@ -8,7 +8,7 @@ import {
 } from '../core/rows/requests.ts'
 import { type TablePolicy } from '../core/table/table-policy.ts'
 import { type TypedSource } from '../../schemas/core/check-request.ts'
-import { subjectOf } from '../../schemas/core/wire-format.ts'
+import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 import { type TableEncoder } from '../ports/table-encoder.ts'
 import { type TableDeps, TableFault } from './table-deps.ts'
 

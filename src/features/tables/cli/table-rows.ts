@@ -1,6 +1,6 @@
 /** Turns the options of `sluice table erase` into the keys and offsets of the rows to erase. */
 import { utf8 } from '../../../base/bytes.ts'
-import { subjectOf } from '../../schemas/core/wire-format.ts'
+import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { CommandError } from '../../../app/operations/failure.ts'
 import { parseInteger } from '../../../app/operations/integers.ts'
@@ -59,7 +59,7 @@ export async function encodedKeys(
     .list({ subject: subjectOf(topic, 'key'), withDeleted: true })
     .catch(ignoring('SUBJECT_NOT_FOUND', 'SCHEMA_REGISTRY_OFF'))
   if (versions === undefined) return []
-  const { ReadableRecords } = await import('../../../app/sdk/readable-records.ts')
+  const { ReadableRecords } = await import('../../schemas/admin/readable-records.ts')
   const records = new ReadableRecords(client, {})
   const keys: Uint8Array[] = []
   for (const { id: schemaId } of versions)

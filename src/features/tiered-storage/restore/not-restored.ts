@@ -8,7 +8,7 @@ import {
   scheduledTopic,
   schemasTopic,
 } from '../../../protocol/core/api/internal-topics.ts'
-import { tableModeKey } from '../../tables/settings.ts'
+import { tableModeKey } from '../../../cluster/ownership/core/names.ts'
 import { TopicOwnership } from '../../../cluster/ownership/core/topic-ownership.ts'
 import { countedKinds, type Inventory } from '../core/tiered/inventory.ts'
 import { describeGaps } from '../core/backup/partial-point.ts'

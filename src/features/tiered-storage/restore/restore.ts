@@ -25,7 +25,7 @@ import {
   originsOfCopy,
   restoreKey,
 } from '../../../config/record-origins.ts'
-import { tableNameKey } from '../../tables/settings.ts'
+import { tableNameKey } from '../../../cluster/ownership/core/names.ts'
 import { countHosts } from '../../../cluster/metadata/core/hosts.ts'
 import { encodeGap } from '../../../protocol/core/record/producer-reset.ts'
 import { type StoredOffset } from '../core/tiered/documents.ts'

@@ -9,3 +9,8 @@ export function schemaIdAt(bytes: Uint8Array, at = 0, length = bytes.length): nu
   const id = int32At(bytes, at + 1)
   return id < 0 ? undefined : id
 }
+
+/** The subject for a topic's keys or values, as in Confluent's `TopicNameStrategy`. */
+export function subjectOf(topic: string, side: 'key' | 'value'): string {
+  return `${topic}-${side}`
+}

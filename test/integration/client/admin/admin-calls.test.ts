@@ -8,7 +8,7 @@ import { type TestCluster } from '../../../../src/testkit/index.ts'
 import { type ApiName, apiNames, operationOf } from '../../../../src/protocol/core/api/apis.ts'
 import { reject } from '../../../../src/protocol/core/api/error-code.ts'
 import { type MetadataResponse } from '../../../../src/protocol/core/api/metadata.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type CallOptions } from '../../../../src/client/records.ts'
 import { type NamedTopic, topic } from '../../../../src/client/topic-handle.ts'
@@ -256,7 +256,7 @@ test.each(['before it happened', 'after it happened'] as const)(
       const bootstrap = fixture.brokers.cluster
         .bootstrap()
         .map(({ host, port }) => `${host}:${port}`)
-      await using client = new ClusterClient({ ...ports, transport }, { bootstrap })
+      await using client = new PortableClient({ ...ports, transport }, { bootstrap })
       const { mirrors } = client.admin
       const phases = async (): Promise<string> =>
         (await mirrors.list())

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
 import { type Apis, type HandledBy } from '../../../../src/protocol/core/api/apis.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { CoordinatorClient } from '../../../../src/client/cluster/coordinator-client.ts'
 import { storeSettings, tiered } from '../../features/tiered-storage/tiered/tiered-fixture.ts'
 import { onCluster, type ClusterFixture } from '../cluster-fixture.ts'
@@ -21,7 +21,7 @@ interface Wait {
   readonly ms: number
   /** Starts the wait. Resolves with a function that reports whether it is still in progress. */
   readonly begin: (
-    client: ClusterClient,
+    client: PortableClient,
     fixture: ClusterFixture,
   ) => Promise<() => Promise<boolean>>
   /** Node settings in addition to the shared ones. */
@@ -39,7 +39,7 @@ const settings = {
 const member = { groupId: 'g', memberId: 'ann', memberEpoch: 0, rebalanceTimeoutMs: minuteMs }
 
 /** For each group type, a function that joins a member to the group `g`. The member then stays silent. */
-const joins: Readonly<Record<string, (client: ClusterClient) => Promise<unknown>>> = {
+const joins: Readonly<Record<string, (client: PortableClient) => Promise<unknown>>> = {
   consumer: async (client) =>
     requestCoordinator(client, 'consumer-group-heartbeat', { ...member, topicNames: ['orders'] }),
   share: async (client) =>
@@ -298,7 +298,7 @@ const waits: readonly Wait[] = [
 
 /** Sends a request to the coordinator of the group `g`, and throws if it is rejected. */
 async function requestCoordinator<A extends HandledBy<'group-coordinator'>>(
-  client: ClusterClient,
+  client: PortableClient,
   api: A,
   request: Apis[A]['request'],
 ): Promise<Apis[A]['response']> {
@@ -312,7 +312,7 @@ async function requestCoordinator<A extends HandledBy<'group-coordinator'>>(
 }
 
 /** Uploads a record with a retention of 20 s to the object store. */
-async function upload(client: ClusterClient, fixture: ClusterFixture): Promise<void> {
+async function upload(client: PortableClient, fixture: ClusterFixture): Promise<void> {
   const config = { ...tiered, 'retention.ms': '20000', 'message.timestamp.type': 'LogAppendTime' }
   await client.admin.createTopic('events', { partitions: 1, config })
   await client.producer().send('events', { value: 'old' })

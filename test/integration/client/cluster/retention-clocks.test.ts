@@ -7,7 +7,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/protocol/core/record/batch-writer.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import {
   withTieredCluster,
   type TieredFixture,
@@ -105,7 +105,7 @@ async function retained(fixture: TieredFixture, deletedId: string): Promise<read
   return Object.entries(found).flatMap(([key, isRetained]) => (isRetained ? [key] : []))
 }
 
-async function offsetsIn(client: ClusterClient, topic: string): Promise<readonly number[]> {
+async function offsetsIn(client: PortableClient, topic: string): Promise<readonly number[]> {
   await using consumer = client.consumer({ from: 'earliest' })
   const offsets: number[] = []
   for await (const record of consumer.subscribe(topic, { until: 'end' }))

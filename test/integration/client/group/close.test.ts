@@ -1,6 +1,6 @@
 /** Tests how long `close` waits for records that a loop has not marked done. */
 import { expect, test } from 'vitest'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type GroupConsumer } from '../../../../src/client/group/group-consumer.ts'
 import { serde } from '../../../../src/client/serde.ts'
 import { onTestCluster, type TestFixture } from '../start-cluster.ts'
@@ -16,7 +16,7 @@ async function withMember(
     consumer: GroupConsumer,
     fixture: TestFixture & {
       readonly close: () => Promise<number>
-      readonly client: ClusterClient
+      readonly client: PortableClient
     },
   ) => Promise<void>,
 ) {

@@ -3,7 +3,7 @@
  * options.
  */
 import { expect, test } from 'vitest'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { serde } from '../../../../src/client/serde.ts'
 import { onTestCluster, type TestFixture } from '../start-cluster.ts'
 
@@ -13,7 +13,7 @@ const group = { group: 'g', from: 'earliest' } as const
 /** Runs `work` with a client and its warnings. The topic has the records a, b and c in one partition. */
 async function withJobs(
   work: (
-    client: ClusterClient,
+    client: PortableClient,
     fixture: TestFixture,
     warnings: readonly unknown[],
   ) => Promise<void>,
@@ -107,7 +107,7 @@ interface Reader {
   readonly close: () => Promise<void>
 }
 const modes: Readonly<
-  Record<string, (client: ClusterClient) => readonly [Reader, Promise<unknown>]>
+  Record<string, (client: PortableClient) => readonly [Reader, Promise<unknown>]>
 > = {
   run: (client) => {
     const consumer = client.consumer(group)
@@ -206,10 +206,10 @@ test('invalid arguments of run are rejected by name before a record is read', as
   })
 })
 
-type Use = (client: ClusterClient, fixture: TestFixture) => Promise<unknown>
+type Use = (client: PortableClient, fixture: TestFixture) => Promise<unknown>
 
 /** Returns a member of a new group, which starts at the first record. */
-const memberOf = (client: ClusterClient, { nowMs }: TestFixture) =>
+const memberOf = (client: PortableClient, { nowMs }: TestFixture) =>
   client.consumer({ ...group, group: `g${nowMs()}` })
 
 const runningWith =

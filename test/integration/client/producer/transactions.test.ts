@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type ApiName } from '../../../../src/protocol/core/api/apis.ts'
 import { reject, type Rejection } from '../../../../src/protocol/core/api/error-code.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { serde } from '../../../../src/client/serde.ts'
 import { TransportFault } from '../../../../src/ports/fault.ts'
 import { type Transport } from '../../../../src/ports/transport.ts'
@@ -127,7 +127,7 @@ test('a leader whose log is truncated during a read returns no aborted records',
 
 test('a coordinator failover right after a transaction does not affect the next one', async () => {
   const settings = { 'transaction.state.log.num.partitions': '1' }
-  const onThree = async (work: (fixture: TestFixture, client: ClusterClient) => Promise<void>) =>
+  const onThree = async (work: (fixture: TestFixture, client: PortableClient) => Promise<void>) =>
     onTestCluster(
       3,
       async (fixture) => {
@@ -138,7 +138,7 @@ test('a coordinator failover right after a transaction does not affect the next 
       { settings },
     )
   const options = { transactionalId, transactionTimeoutMs: 3000 }
-  const loseCoordinator = async ({ cluster, leaderOf }: TestFixture, client: ClusterClient) => {
+  const loseCoordinator = async ({ cluster, leaderOf }: TestFixture, client: PortableClient) => {
     cluster.stop(await leaderOf(client, '__transaction_state', 0), 'kill')
   }
   await onThree(async (fixture, client) => {

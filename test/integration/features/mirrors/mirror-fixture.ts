@@ -2,7 +2,7 @@
 import { present } from '../../../../src/base/assert.ts'
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type MirrorPartitionStatus } from '../../../../src/features/mirrors/core/api/mirrors.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type NewMirror } from '../../../../src/features/mirrors/client/mirror-admin.ts'
 import { type Ports } from '../../../../src/ports/ports.ts'
@@ -37,16 +37,16 @@ export async function withKafkaSource(
 export class MirrorFixture {
   readonly brokers: BrokerFixture
   readonly kafka: SimKafka
-  readonly client: ClusterClient
+  readonly client: PortableClient
 
   constructor(brokers: BrokerFixture, kafka: SimKafka) {
     this.brokers = brokers
     this.kafka = kafka
     const bootstrap = brokers.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.client = new ClusterClient(brokers.cluster.clientPorts(), { bootstrap })
+    this.client = new PortableClient(brokers.cluster.clientPorts(), { bootstrap })
   }
 
-  get mirrors(): ClusterClient['admin']['mirrors'] {
+  get mirrors(): PortableClient['admin']['mirrors'] {
     return this.client.admin.mirrors
   }
 

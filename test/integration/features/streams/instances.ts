@@ -3,7 +3,7 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/testkit/index.ts'
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type Topology } from '../../../../src/features/streams/core/topology/topology.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { type ConsumedRecord } from '../../../../src/client/consumer/consumed-record.ts'
 import { type TopicHandle } from '../../../../src/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/features/streams/client/streams-app.ts'
@@ -40,7 +40,7 @@ export function startInstance(
   const transport = interceptor
     ? interceptedTransport(ports.transport, interceptor)
     : ports.transport
-  const client = new ClusterClient({ ...ports, transport, telemetry: { log } }, { bootstrap })
+  const client = new PortableClient({ ...ports, transport, telemetry: { log } }, { bootstrap })
   const app = new StreamsApp(client, topology, { applicationId: 'app', ...options })
   const failures: unknown[] = []
   Promise.all([app.start(), app.finished]).catch((cause: unknown) => failures.push(cause))

@@ -1,7 +1,7 @@
 /** A value that a store or a repartition topic would not return unchanged fails its record, and changes no state. */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { serde } from '../../../../src/app/sdk/serde.ts'
+import { serde } from '../../../../src/features/schemas/sdk/serde.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { type Serde } from '../../../../src/base/serde.ts'
 import { appFixture, type Define, numbers, pairs, rowsOf } from './app-fixture.ts'

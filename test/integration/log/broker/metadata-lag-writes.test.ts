@@ -1,6 +1,6 @@
 /** Writes that pass through a coordinator reach the right topic, although that broker applies metadata late. */
 import { describe, expect, test } from 'vitest'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type ClusterFixture, onCluster } from '../../client/cluster-fixture.ts'
 import { numbers } from '../../features/streams/app-fixture.ts'
 import { delayMetadata } from './delay-metadata.ts'
@@ -8,7 +8,7 @@ import { delayMetadata } from './delay-metadata.ts'
 const topic = numbers('t')
 const options = { isSplit: true, settings: { 'scheduled.topic.num.partitions': '1' } }
 
-async function committedValues(client: ClusterClient): Promise<unknown[]> {
+async function committedValues(client: PortableClient): Promise<unknown[]> {
   await using consumer = client.consumer({ from: 'earliest' })
   const values = []
   for await (const { value } of consumer.subscribe(topic, { until: 'end' })) values.push(value)

@@ -1,6 +1,6 @@
 /** Clients read their own metadata changes, although one broker applies them late. */
 import { expect, test } from 'vitest'
-import { serde } from '../../../../src/app/sdk/serde.ts'
+import { serde } from '../../../../src/features/schemas/sdk/serde.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { reject } from '../../../../src/protocol/core/api/error-code.ts'
 import { encodeBatch } from '../../../../src/protocol/core/record/batch-writer.ts'

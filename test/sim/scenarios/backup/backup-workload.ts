@@ -11,7 +11,7 @@ import {
   type PointEntry,
 } from '../../../../src/features/tiered-storage/core/backup/series.ts'
 import { restoreCluster } from '../../../../src/features/tiered-storage/restore/restore-cluster.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
@@ -227,7 +227,7 @@ function isComplete({ isPartial }: PointEntry): boolean {
   return !isPartial
 }
 
-function clientOf(cluster: SimCluster): ClusterClient {
+function clientOf(cluster: SimCluster): PortableClient {
   const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-  return new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+  return new PortableClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
 }

@@ -11,7 +11,7 @@
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type Random } from '../../../../src/base/random.ts'
 import { StreamsBuilder } from '../../../../src/features/streams/core/topology/builder/streams-builder.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { serde } from '../../../../src/client/serde.ts'
 import { topic } from '../../../../src/client/topic-handle.ts'
@@ -21,7 +21,7 @@ import { StreamsApp } from '../../../../src/features/streams/client/streams-app.
 import { accountOf, type DrillRecord, isAborted, rowAt } from './drill-rules.ts'
 
 export type DrillClient = Pick<
-  ClusterClient,
+  PortableClient,
   'admin' | 'connection' | 'producer' | 'consumer' | 'queue' | 'close'
 >
 

@@ -2,7 +2,7 @@
  * Leaves random partitions without a leader while the drill runs. The scenario's faults rarely do that for long, because
  * any in-sync replica can take over.
  */
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { partitionsOf } from '../cluster/final-state.ts'
@@ -20,7 +20,7 @@ const partialCountMin = 3
  */
 export async function stageOutage(
   { cluster, monitor, count }: WorkloadContext,
-  { admin }: ClusterClient,
+  { admin }: PortableClient,
   kinds: () => readonly boolean[],
 ): Promise<readonly Violation[]> {
   const random = cluster.scheduler.random.fork('outage')

@@ -9,7 +9,7 @@ import {
   shareStateTopic,
   transactionsTopic,
 } from '../../../../src/protocol/core/api/internal-topics.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { partitionsOf } from './final-state.ts'
 import { type SeedObserver, type BackgroundJob } from './job-runner.ts'
@@ -19,7 +19,7 @@ const timeoutMs = 1000
 
 /** Targets an internal topic that exists, or any of them while none exists. The seed fails if one of them grows. */
 export function coordinatorGrowth(
-  { admin }: ClusterClient,
+  { admin }: PortableClient,
   random: Random,
   { image, count }: SeedObserver,
 ): BackgroundJob {

@@ -3,7 +3,7 @@
  * in progress.
  */
 import { type Random } from '../../../../src/base/random.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type ClusterShape } from '../../../../src/testkit/sim/cluster-shape.ts'
 import { type BackgroundJob } from './job-runner.ts'
 import { type WorkloadTopic } from './workload.ts'
@@ -11,13 +11,13 @@ import { type WorkloadTopic } from './workload.ts'
 const timeoutMs = 1000
 
 export class LogMoves implements BackgroundJob {
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #random: Random
   readonly #shape: ClusterShape
   readonly #topics: readonly WorkloadTopic[]
 
   constructor(
-    client: ClusterClient,
+    client: PortableClient,
     random: Random,
     options: { readonly shape: ClusterShape; readonly topics: readonly WorkloadTopic[] },
   ) {

@@ -3,7 +3,7 @@
  * The cluster scenarios share them, and each seed's configuration decides which ones run.
  */
 import { type Random } from '../../../../src/base/random.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type SimCluster } from '../../../../src/testkit/sim/sim-cluster.ts'
 import { type ClusterShape } from '../../../../src/testkit/sim/cluster-shape.ts'
 import { coordinatorGrowth } from './coordinator-growth.ts'
@@ -24,7 +24,7 @@ export interface OperatedCluster extends SeedObserver {
 /** Returns a runner for each operator job that is enabled in this seed. */
 export function operatorJobs(
   { cluster, shape, image, movable, count }: OperatedCluster,
-  client: ClusterClient,
+  client: PortableClient,
 ): readonly JobRunner[] {
   const runners: JobRunner[] = []
   const add = (

@@ -5,7 +5,7 @@
  */
 import { type Random } from '../../../../src/base/random.ts'
 import { type MetadataImage } from '../../../../src/cluster/metadata/core/image/image.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type SimCluster } from '../../../../src/testkit/sim/sim-cluster.ts'
 import { partitionsOf } from './final-state.ts'
@@ -19,11 +19,11 @@ const replicaCountMin = 2
 const replicaCountMax = 4
 
 export class Reassignments implements BackgroundJob {
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #random: Random
   readonly #observer: SeedObserver
 
-  constructor(client: ClusterClient, random: Random, observer: SeedObserver) {
+  constructor(client: PortableClient, random: Random, observer: SeedObserver) {
     this.#client = client
     this.#random = random
     this.#observer = observer

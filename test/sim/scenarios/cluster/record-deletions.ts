@@ -1,6 +1,6 @@
 /** Job that deletes records from the start of partitions (DeleteRecords): usually a few, and sometimes all. */
 import { type Random } from '../../../../src/base/random.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type BackgroundJob } from './job-runner.ts'
 import { type WorkloadDeps } from './workload.ts'
 
@@ -15,11 +15,11 @@ export interface DeletionContext {
 }
 
 export class RecordDeletions implements BackgroundJob {
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #random: Random
   readonly #context: DeletionContext
 
-  constructor(client: ClusterClient, random: Random, context: DeletionContext) {
+  constructor(client: PortableClient, random: Random, context: DeletionContext) {
     this.#client = client
     this.#random = random
     this.#context = context

@@ -1,6 +1,6 @@
 /** Sets up and tears down the base workload of a cluster seed: its topics, producers, consumer and operator jobs. */
 import { type MetadataImage } from '../../../../src/cluster/metadata/core/image/image.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'
@@ -39,7 +39,7 @@ export interface WorkloadContext {
 export class Workload {
   readonly #producers: readonly WorkloadProducer[]
   readonly #consumer: WorkloadConsumer
-  readonly #clients: readonly ClusterClient[]
+  readonly #clients: readonly PortableClient[]
   readonly #topics: readonly WorkloadTopic[]
   readonly #jobs: readonly JobRunner[]
   readonly #stopDeleting: () => Promise<void>
@@ -50,7 +50,7 @@ export class Workload {
   constructor(parts: {
     readonly producers: readonly WorkloadProducer[]
     readonly consumer: WorkloadConsumer
-    readonly clients: readonly ClusterClient[]
+    readonly clients: readonly PortableClient[]
     readonly topics: readonly WorkloadTopic[]
     readonly jobs: readonly JobRunner[]
     readonly stopDeleting: () => Promise<void>
@@ -130,8 +130,8 @@ export async function startWorkload(
   }: { readonly msMax: number; readonly extraTopics: readonly WorkloadTopic[] },
 ): Promise<Workload | undefined> {
   const { cluster, shape, monitor, history } = context
-  const newClient = (clientId: string): ClusterClient =>
-    new ClusterClient(cluster.clientPorts(), {
+  const newClient = (clientId: string): PortableClient =>
+    new PortableClient(cluster.clientPorts(), {
       bootstrap: cluster.bootstrap().map(({ host, port }) => `${host}:${port}`),
       clientId,
       rack: shape.clientRack ?? '',
@@ -180,7 +180,7 @@ export async function startWorkload(
 /** Returns the seed's operator jobs, plus the job that deletes records. */
 function backgroundJobs(
   { cluster, shape, monitor, count }: WorkloadContext,
-  client: ClusterClient,
+  client: PortableClient,
   deps: WorkloadDeps,
   movable: readonly WorkloadTopic[],
 ): readonly JobRunner[] {
@@ -199,7 +199,7 @@ function backgroundJobs(
 
 /** Waits until retention has deleted every record. */
 async function awaitRetention(
-  { admin }: ClusterClient,
+  { admin }: PortableClient,
   topics: readonly WorkloadTopic[],
   clock: Clock,
 ): Promise<void> {
@@ -217,7 +217,7 @@ async function awaitRetention(
 }
 
 /** Disables a topic's retention, retrying until it succeeds. */
-async function disableRetention(client: ClusterClient, topic: string): Promise<void> {
+async function disableRetention(client: PortableClient, topic: string): Promise<void> {
   for (;;)
     try {
       const changes = { 'retention.ms': '-1', 'retention.bytes': '-1' }
@@ -229,7 +229,7 @@ async function disableRetention(client: ClusterClient, topic: string): Promise<v
 }
 
 async function createTopics(
-  admin: ClusterClient,
+  admin: PortableClient,
   topics: readonly WorkloadTopic[],
   limits: { readonly context: WorkloadContext; readonly msMax: number },
 ): Promise<boolean> {
@@ -248,7 +248,7 @@ async function createTopics(
 }
 
 async function tryCreateTopic(
-  admin: ClusterClient,
+  admin: PortableClient,
   topic: WorkloadTopic,
   shape: ClusterShape,
 ): Promise<boolean> {

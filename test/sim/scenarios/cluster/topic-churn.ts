@@ -3,7 +3,7 @@
  * records are not part of the history. The churn must not harm other topics or prevent the cluster from converging.
  */
 import { type Random } from '../../../../src/base/random.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type Producer } from '../../../../src/client/producer/producer.ts'
 import { type BackgroundJob } from './job-runner.ts'
 
@@ -14,13 +14,13 @@ const sendCountMax = 5
 const timeoutMs = 2000
 
 export class TopicChurn implements BackgroundJob {
-  readonly #client: Pick<ClusterClient, 'admin'>
+  readonly #client: Pick<PortableClient, 'admin'>
   readonly #producer: Producer
   readonly #random: Random
   readonly #replicationFactor: number
 
   constructor(
-    client: Pick<ClusterClient, 'admin' | 'producer'>,
+    client: Pick<PortableClient, 'admin' | 'producer'>,
     random: Random,
     replicationFactor: number,
   ) {

@@ -3,7 +3,7 @@
  * voters remain, and at the end all controllers are voters again.
  */
 import { type Random } from '../../../../src/base/random.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
@@ -22,11 +22,11 @@ interface VoterChangeOptions {
 }
 
 export class VoterChanges implements BackgroundJob {
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #random: Random
   readonly #options: VoterChangeOptions
 
-  constructor(client: ClusterClient, random: Random, options: VoterChangeOptions) {
+  constructor(client: PortableClient, random: Random, options: VoterChangeOptions) {
     this.#client = client
     this.#random = random
     this.#options = options

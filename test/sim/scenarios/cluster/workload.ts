@@ -4,7 +4,7 @@
  */
 import { Defect } from '../../../../src/base/assert.ts'
 import { type Random } from '../../../../src/base/random.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type Consumer } from '../../../../src/client/consumer/consumer.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type Producer } from '../../../../src/client/producer/producer.ts'
@@ -56,7 +56,7 @@ export class WorkloadProducer {
   constructor(
     deps: WorkloadDeps,
     name: string,
-    client: Pick<ClusterClient, 'producer'>,
+    client: Pick<PortableClient, 'producer'>,
     random: Random,
   ) {
     this.#deps = deps
@@ -173,12 +173,12 @@ export class WorkloadProducer {
 export class WorkloadConsumer {
   readonly #deps: WorkloadDeps
   readonly #name: string
-  readonly #client: Pick<ClusterClient, 'consumer'>
+  readonly #client: Pick<PortableClient, 'consumer'>
   readonly #consumers: Consumer[] = []
   readonly #positions = new Map<string, number>()
   readonly #abort = new AbortController()
 
-  constructor(deps: WorkloadDeps, name: string, client: Pick<ClusterClient, 'consumer'>) {
+  constructor(deps: WorkloadDeps, name: string, client: Pick<PortableClient, 'consumer'>) {
     this.#deps = deps
     this.#name = name
     this.#client = client

@@ -3,7 +3,7 @@
  * are injected. At the end, all responses must be linearizable (`counter-history.ts`). This tests the replicated state
  * machine loop on which every coordinator runs (`log/state-machine`).
  */
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
@@ -170,7 +170,7 @@ async function runPhases(run: CountersRun): Promise<readonly Violation[]> {
 }
 
 /** Creates the topic, retrying until `startMsMax` has passed. Returns whether it succeeded. */
-async function createTopicWithRetry(run: CountersRun, client: ClusterClient): Promise<boolean> {
+async function createTopicWithRetry(run: CountersRun, client: PortableClient): Promise<boolean> {
   const { cluster } = run
   const endAtMs = cluster.scheduler.nowMs() + startMsMax
   let wasCreated = await tryCreateTopic(client, run.shape)
@@ -181,12 +181,12 @@ async function createTopicWithRetry(run: CountersRun, client: ClusterClient): Pr
   return wasCreated
 }
 
-function newClient(cluster: SimCluster): ClusterClient {
+function newClient(cluster: SimCluster): PortableClient {
   const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-  return new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+  return new PortableClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
 }
 
-async function tryCreateTopic(client: ClusterClient, shape: CountersShape): Promise<boolean> {
+async function tryCreateTopic(client: PortableClient, shape: CountersShape): Promise<boolean> {
   const { replicationFactor, topicConfig: config } = shape
   try {
     const topic = { partitions: partitionCount, replicationFactor, config }

@@ -4,7 +4,7 @@
  */
 import { present } from '../../../../src/base/assert.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { CoordinatorClient } from '../../../../src/client/cluster/coordinator-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
@@ -72,7 +72,7 @@ export class ProgressWorkload implements ScenarioWorkload {
     const { degradation, isController } = this.#plan
     const random = cluster.scheduler.random.fork('degradation')
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    const client = new ClusterClient(cluster.clientPorts(), { bootstrap })
+    const client = new PortableClient(cluster.clientPorts(), { bootstrap })
     const lanes = Array.from({ length: this.#brokerCount }, async (_, index) =>
       this.#runLanes(client, index),
     )
@@ -107,7 +107,7 @@ export class ProgressWorkload implements ScenarioWorkload {
   }
 
   /** Consecutive group IDs belong to consecutive partitions of the offsets topic. */
-  async #runLanes(client: ClusterClient, partition: number): Promise<void> {
+  async #runLanes(client: PortableClient, partition: number): Promise<void> {
     const producer = client.producer()
     const write = async (): Promise<unknown> => producer.send(topic, { partition, value })
     await write()

@@ -2,7 +2,7 @@
  * Runs one seed of the `demotions` scenario: the `cluster` scenario with all of its faults, in which an operator and an
  * oversensitive controller demote and reinstate brokers.
  */
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { clusterShape } from '../../../../src/testkit/sim/cluster-shape.ts'
@@ -32,7 +32,7 @@ function demotingOperator({ cluster, monitor }: WorkloadContext): ScenarioWorklo
   let running: Promise<void> | undefined
   const run = async (): Promise<void> => {
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    const client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 2000 })
+    const client = new PortableClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 2000 })
     while (phase !== 'closed') {
       const brokers = [...(monitor.image()?.brokers.values() ?? [])]
       const demoted = brokers.find(({ demotion }) => demotion?.cause === 'operator')

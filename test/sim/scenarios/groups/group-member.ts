@@ -4,7 +4,7 @@
  */
 import { Defect } from '../../../../src/base/assert.ts'
 import { type Random } from '../../../../src/base/random.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { type TopicPartition } from '../../../../src/client/consumer/consumer.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type GroupConsumer } from '../../../../src/client/group/group-consumer.ts'
@@ -49,7 +49,7 @@ export class GroupMember {
   readonly #context: MemberContext
   readonly #random: Random
   readonly #clock: Clock
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #consumer: GroupConsumer
   /** Maximum processing time per record, in ms. */
   readonly #workMsMax: number
@@ -82,7 +82,7 @@ export class GroupMember {
     const transport = withGroupRecorder(flaky, { ...context.recorder, member: name })
     const bootstrap = context.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, clientId: name, requestTimeoutMs: 3000 }
-    this.#client = new ClusterClient({ ...ports, transport }, options)
+    this.#client = new PortableClient({ ...ports, transport }, options)
     this.#consumer = this.#client.consumer({
       group: context.group,
       from: 'beginning',

@@ -13,7 +13,7 @@
  */
 import { type Random } from '../../../../src/base/random.ts'
 import { type MirroredTopicStatus } from '../../../../src/features/mirrors/core/api/mirrors.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type HostedPartition } from '../../../../src/log/partitions/hosted-partition.ts'
 import { type Ports } from '../../../../src/ports/ports.ts'
@@ -48,7 +48,7 @@ export class MirrorWorkload implements ScenarioWorkload {
   readonly #kafka: SimKafka
   readonly #orders: SourceWorkload
   readonly #switch: SourceWorkload
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #violations: Violation[] = []
   #writing: readonly SourceWorkload[]
   #isHealed = false
@@ -72,7 +72,7 @@ export class MirrorWorkload implements ScenarioWorkload {
     this.#switch = new SourceWorkload(source, { ...plan, faults: [] }, 'switch')
     this.#writing = [this.#orders, this.#switch]
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+    this.#client = new PortableClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
   }
 
   portsOf(process: SimProcess, ports: Ports): Ports {

@@ -1,7 +1,7 @@
 /** The operator of the shop, who uses only the admin client: repairs, changes, and the reads that feed the checker. */
 import { textOf } from '../../../../src/base/bytes.ts'
 import { builtInColumns } from '../../../../src/features/tables/core/schema.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError, type SluiceErrorCode } from '../../../../src/client/errors.ts'
 import { type DeadLetter } from '../../../../src/features/queues/client/admin/dead-letter-admin.ts'
 import { type TopicHandle } from '../../../../src/client/topic-handle.ts'
@@ -17,7 +17,7 @@ import { customers, type Item, ledger, orders, visits, type World } from './shop
 import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 export class Operator {
-  readonly client: ClusterClient
+  readonly client: PortableClient
   readonly #world: World
 
   constructor(world: World) {

@@ -2,7 +2,7 @@
  * The consumers and workers of the shop. Each is written as its guide shows, and passes no option that the guide's
  * example does not need. Their handlers report to the checker, call an outside service, and have the drawn troubles.
  */
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type SimMachine } from '../../../../src/testkit/sim/runtime/sim-machine.ts'
@@ -160,7 +160,7 @@ async function runWorkers(process: ServiceProcess): Promise<void> {
 /** One running instance of a program. */
 export class ServiceProcess {
   readonly world: World
-  readonly client: ClusterClient
+  readonly client: PortableClient
   readonly machine: SimMachine
   readonly release: number
   /** Tells the two instances of a rolling deployment apart. */

@@ -1,7 +1,7 @@
 /** The topics and queues of the shop in the `ordinary-year` scenario, as the module that all its processes import. */
 import { type Random } from '../../../../src/base/random.ts'
 import { present } from '../../../../src/base/assert.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type JobQueue } from '../../../../src/features/queues/client/jobs/job-queue.ts'
 import { serde } from '../../../../src/client/serde.ts'
 import { topic } from '../../../../src/client/topic-handle.ts'
@@ -83,7 +83,7 @@ export interface Queues {
   readonly reports: JobQueue<Item>
 }
 
-export async function createTopics({ admin }: ClusterClient): Promise<void> {
+export async function createTopics({ admin }: PortableClient): Promise<void> {
   await Promise.all([
     admin.createTopic(orders, { partitions }),
     admin.createTopic('orders.unconfirmed'),
@@ -97,7 +97,7 @@ export async function createTopics({ admin }: ClusterClient): Promise<void> {
   ])
 }
 
-export async function openQueues(client: ClusterClient, release: number): Promise<Queues> {
+export async function openQueues(client: PortableClient, release: number): Promise<Queues> {
   const schema = mailSchema(release)
   const [mails, transfers, reports] = await Promise.all([
     client.jobs<Item>('mails', { version: release, schema, retry: mailRetry, partitions: 2 }),

@@ -2,7 +2,7 @@
  * The process that writes all records and jobs of the shop. It tells the checker what it sends and how each call ends,
  * and draws what will go wrong in the handlers.
  */
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type Producer } from '../../../../src/client/producer/producer.ts'
 import { type AddJobOptions } from '../../../../src/features/queues/client/jobs/job-queue-types.ts'
@@ -45,7 +45,7 @@ export class Storefront {
   readonly #world: World
   readonly #books: Books
   readonly #release: number
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #machine: SimMachine
   readonly #queues: Queues
   readonly #producer: Producer
@@ -54,7 +54,7 @@ export class Storefront {
   private constructor(
     world: World,
     books: Books,
-    process: { readonly client: ClusterClient; readonly machine: SimMachine },
+    process: { readonly client: PortableClient; readonly machine: SimMachine },
     queues: Queues,
   ) {
     this.#world = world

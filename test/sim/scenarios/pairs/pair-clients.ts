@@ -6,7 +6,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type Random } from '../../../../src/base/random.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { CoordinatorClient } from '../../../../src/client/cluster/coordinator-client.ts'
 import { type HostedPartition } from '../../../../src/log/partitions/hosted-partition.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
@@ -44,7 +44,7 @@ const pauseMsMax = 2000
 const offsetsTopic = '__consumer_offsets'
 
 export class PairClients {
-  readonly client: ClusterClient
+  readonly client: PortableClient
   readonly #context: PairContext
   readonly #random: Random
   #writers: readonly Writer[] = []
@@ -56,10 +56,10 @@ export class PairClients {
     this.#context = context
     this.#random = cluster.scheduler.random.fork('clients')
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.client = new ClusterClient(cluster.clientPorts(), { bootstrap })
+    this.client = new PortableClient(cluster.clientPorts(), { bootstrap })
   }
 
-  admin(): ClusterClient['admin'] {
+  admin(): PortableClient['admin'] {
     return this.client.admin
   }
 

@@ -1,7 +1,7 @@
 /** Reads a partition with a consumer, or one replica as its scrubber would. Both continue after an unreadable offset. */
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'
 import { StorageFault } from '../../../../src/ports/fault.ts'
@@ -22,7 +22,7 @@ const attemptMs = 1500
 
 /** Consumes a partition to its end. After an error or a timeout, it seeks to the next of the `expected` offsets. */
 export async function consume(
-  client: ClusterClient,
+  client: PortableClient,
   { topic, partition }: PlacedPartition,
   { expected, clock }: { readonly expected: readonly number[]; readonly clock: Clock },
 ): Promise<readonly ConsumedRun[]> {

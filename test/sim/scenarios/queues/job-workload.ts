@@ -7,7 +7,7 @@ import { type Random } from '../../../../src/base/random.ts'
 import { scheduledTopic } from '../../../../src/protocol/core/api/internal-topics.ts'
 import { defaultRetryTopic } from '../../../../src/cluster/ownership/core/names.ts'
 import { type JobInfo } from '../../../../src/features/queues/client/admin/job-types.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { awaitTopic } from '../../../../src/client/cluster/topic-lookup.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { RetryAfterError } from '../../../../src/client/handler/retry-after.ts'
@@ -90,7 +90,7 @@ export class JobWorkload implements ScenarioWorkload {
     this.#step = undefined
   }
 
-  async #createScheduledTopic(client: ClusterClient): Promise<void> {
+  async #createScheduledTopic(client: PortableClient): Promise<void> {
     const view = client.connection()
     view.use(scheduledTopic, 'produce')
     await this.#retried(async () => awaitTopic(view, scheduledTopic, { atMs: Infinity }))
@@ -98,7 +98,7 @@ export class JobWorkload implements ScenarioWorkload {
   }
 
   /** Sends one job after another, and follows each to its end. */
-  async #follow(client: ClusterClient): Promise<void> {
+  async #follow(client: PortableClient): Promise<void> {
     const random = this.#random
     const producer = client.producer({ deliveryTimeoutMs: 5000 })
     while (!this.#isFinishing) {
@@ -119,7 +119,7 @@ export class JobWorkload implements ScenarioWorkload {
 
   /** Looks a job up until it has ended, and cancels it after `cancelAfterCount` lookups. */
   async #awaitEnd(
-    client: ClusterClient,
+    client: PortableClient,
     { name, id }: { readonly name: string; readonly id: string },
     cancelAfterCount: number,
   ): Promise<void> {
@@ -141,7 +141,7 @@ export class JobWorkload implements ScenarioWorkload {
   }
 
   /** Once every retry record is consumed and every cancelled handler has ended, no state may have changed. */
-  async #checkAll(client: ClusterClient): Promise<void> {
+  async #checkAll(client: PortableClient): Promise<void> {
     const { scheduled, groups } = client.admin
     this.#step = 'the retries of cancelled jobs, and their handlers'
     for (let drainedCount = 0; drainedCount < 3;) {
@@ -157,7 +157,7 @@ export class JobWorkload implements ScenarioWorkload {
     await Promise.all(Array.from(this.#ids, async ([name, id]) => this.#observe(client, name, id)))
   }
 
-  async #observe(client: ClusterClient, name: string, id: string): Promise<JobInfo | undefined> {
+  async #observe(client: PortableClient, name: string, id: string): Promise<JobInfo | undefined> {
     const { job } = await this.#retried(async () => ({
       job: await client.admin.queues.getJob(topic, id, { group }),
     }))
@@ -165,7 +165,7 @@ export class JobWorkload implements ScenarioWorkload {
     return job
   }
 
-  async #deliverRetries({ admin: { scheduled } }: ClusterClient): Promise<void> {
+  async #deliverRetries({ admin: { scheduled } }: PortableClient): Promise<void> {
     while (!this.#stop.signal.aborted) {
       await sleep(this.#context.cluster.clock, 5 * pollMs)
       for (const { scheduleId } of (await orUndefined(scheduled.list(retryTopic))) ?? [])

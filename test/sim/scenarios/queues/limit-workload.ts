@@ -10,7 +10,7 @@ import {
   queueLimitsOf,
 } from '../../../../src/features/queues/core/settings/queue-limits.ts'
 import { discardJobs } from '../../../../src/features/queues/client/admin/discard-jobs.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
@@ -40,7 +40,7 @@ export class LimitWorkload implements ScenarioWorkload {
   readonly #checker: LimitChecker
   readonly #queue: QueueWorkload
   readonly #counts: Record<string, number> = {}
-  #operator: ClusterClient | undefined
+  #operator: PortableClient | undefined
   #phase: 'working' | 'finishing' | 'draining' | 'closed' = 'working'
   #failure: { readonly cause: unknown } | undefined
 
@@ -197,7 +197,7 @@ export class LimitWorkload implements ScenarioWorkload {
     return this.#phase === 'closed'
   }
 
-  #client(): ClusterClient {
+  #client(): PortableClient {
     return (this.#operator ??= newClient(this.#context.cluster))
   }
 

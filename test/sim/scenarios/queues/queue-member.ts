@@ -9,7 +9,7 @@ import {
   type Acknowledgement,
   type SharePartitionFetch,
 } from '../../../../src/features/queues/core/api/share-groups.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import {
   type QueueContext,
@@ -54,7 +54,7 @@ export class QueueMember {
   readonly #name: string
   readonly #random: Random
   readonly #clock: Clock
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #stop = new AbortController()
   #running: Promise<void> = Promise.resolve()
 
@@ -72,7 +72,7 @@ export class QueueMember {
     const recorder = { ...context, member: name, clock: cluster.clock, random: random.fork('line') }
     const transport = withQueueRecorder(ports.transport, recorder)
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, clientId: name })
+    this.#client = new PortableClient({ ...ports, transport }, { bootstrap, clientId: name })
   }
 
   /** Processes records until `leave` is called. */

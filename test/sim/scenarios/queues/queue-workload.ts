@@ -5,7 +5,7 @@
  */
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type Random } from '../../../../src/base/random.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
@@ -200,10 +200,10 @@ export class QueueWorkload implements ScenarioWorkload {
     return recordNames
   }
 
-  #newClient(): ClusterClient {
+  #newClient(): PortableClient {
     const { cluster } = this.#context
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    return new ClusterClient(cluster.clientPorts(), { bootstrap })
+    return new PortableClient(cluster.clientPorts(), { bootstrap })
   }
 
   /** Returns the high watermarks of the topic's original partitions. */

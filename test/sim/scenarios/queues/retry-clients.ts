@@ -1,7 +1,7 @@
 /** The producers and workers of the `retries` scenario. A job's key names its size and what its handler does. */
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type Random } from '../../../../src/base/random.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { RetryAfterError } from '../../../../src/client/handler/retry-after.ts'
 import { type QueueHandler } from '../../../../src/features/queues/client/worker/queue-options.ts'
@@ -29,9 +29,9 @@ const hourMs = 3_600_000
 const sizes = ['small', 'compressible', 'incompressible'] as const
 const fates = ['succeeds', 'fails-once', 'fails-once', 'always-fails'] as const
 
-export function newClient(cluster: SimCluster): ClusterClient {
+export function newClient(cluster: SimCluster): PortableClient {
   const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-  return new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+  return new PortableClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
 }
 
 /** Sends a few jobs. The large ones fit the topic only when compressed, or only without further headers. */
@@ -74,7 +74,7 @@ async function trySendJobs(context: RetryContext, prefix: string): Promise<boole
 export class RetryWorker {
   readonly #context: RetryContext
   readonly #backoff: BackoffKind
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly queue: Queue<Uint8Array, Uint8Array | undefined>
   /** Rejects if the simulation has a bug. */
   readonly running: Promise<void>

@@ -7,7 +7,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { textOf } from '../../../../src/base/bytes.ts'
 import { releaseWaitMsMax } from '../../../../src/features/queues/core/api/share-groups.ts'
 import { defaultRetryTopic } from '../../../../src/cluster/ownership/core/names.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
@@ -47,7 +47,7 @@ export class RetryWorkload implements ScenarioWorkload {
   readonly #checker = new RetryChecker()
   readonly #counts: Record<string, number> = {}
   readonly #clients: RetryContext
-  #operator: ClusterClient | undefined
+  #operator: PortableClient | undefined
   /** What the operator is waiting for. Undefined once the queue is drained. */
   #step: string | undefined = 'the start'
   #isFinishing = false
@@ -231,7 +231,7 @@ export class RetryWorkload implements ScenarioWorkload {
 
   async #until(
     step: string,
-    isDone: (admin: ClusterClient['admin']) => boolean | Promise<boolean>,
+    isDone: (admin: PortableClient['admin']) => boolean | Promise<boolean>,
   ): Promise<void> {
     await this.#retried(step, async (admin) => (await isDone(admin)) || undefined)
   }
@@ -239,7 +239,7 @@ export class RetryWorkload implements ScenarioWorkload {
   /** Repeats a call until it has a result. */
   async #retried<T>(
     step: string,
-    call: (admin: ClusterClient['admin']) => Promise<T | undefined>,
+    call: (admin: PortableClient['admin']) => Promise<T | undefined>,
   ): Promise<T> {
     this.#step = step
     for (;;) {
@@ -257,7 +257,7 @@ export class RetryWorkload implements ScenarioWorkload {
     return worker
   }
 
-  #client(): ClusterClient {
+  #client(): PortableClient {
     return (this.#operator ??= newClient(this.#context.cluster))
   }
 

@@ -1,7 +1,7 @@
 /** The operator of the `recovery` scenario, who follows the runbooks for lost disks and for a lost quorum. */
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { formatNode } from '../../../../src/node/format-node.ts'
 import { type SurvivingLog, recoverQuorum } from '../../../../src/node/recover-quorum.ts'
@@ -60,7 +60,7 @@ export async function formatLost(cluster: SimCluster, node: ClusterNode): Promis
  * Takes one step toward a quorum of all controllers with their current directories. Returns true when no step is left.
  */
 export async function restoreVoter(
-  { admin }: ClusterClient,
+  { admin }: PortableClient,
   controllers: readonly number[],
 ): Promise<boolean> {
   const step = async (): Promise<boolean> => {
@@ -81,7 +81,7 @@ export async function restoreVoter(
 
 /** Requests unclean leader elections, by default for every partition without a leader. */
 export async function electUnclean(
-  { admin }: ClusterClient,
+  { admin }: PortableClient,
   partitions?: readonly { readonly topic: string; readonly partition: number }[],
 ): Promise<void> {
   await orUndefined(async () => admin.electLeaders(partitions, { unclean: true, timeoutMs }))

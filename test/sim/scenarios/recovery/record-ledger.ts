@@ -1,6 +1,6 @@
 /** The acknowledged records of one seed, and which of them were on disks that survive. */
 import { textOf } from '../../../../src/base/bytes.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type HostedPartition } from '../../../../src/log/partitions/hosted-partition.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
@@ -31,7 +31,7 @@ export class RecordLedger {
   }
 
   /** Sends a record to every partition from a new producer. With `mustSurvive`, a failed send throws. */
-  async sendToAll(client: ClusterClient, { mustSurvive = false } = {}): Promise<void> {
+  async sendToAll(client: PortableClient, { mustSurvive = false } = {}): Promise<void> {
     const producer = client.producer({ deliveryTimeoutMs: mustSurvive ? 30_000 : 3000 })
     const send = async (topic: string, partition: number): Promise<void> => {
       this.#sentCount += 1
@@ -104,7 +104,7 @@ export class RecordLedger {
   }
 
   /** Reads all topics, and reports each expected record that is not at its offset. */
-  async check(client: ClusterClient): Promise<readonly Violation[]> {
+  async check(client: PortableClient): Promise<readonly Violation[]> {
     const found = new Map<string, string>()
     for (const topic of this.#topics) {
       const records = client.consumer().subscribe(topic, { from: 'beginning', until: 'end' })

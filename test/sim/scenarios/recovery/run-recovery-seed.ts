@@ -6,7 +6,7 @@
  */
 import { type Random } from '../../../../src/base/random.ts'
 import { type MetadataImage } from '../../../../src/cluster/metadata/core/image/image.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { partitionsOf, type ImagePartition } from '../cluster/final-state.ts'
@@ -182,7 +182,7 @@ class RecoveryRun {
   }
 
   /** Starts the nodes in any order. Meanwhile controllers restart, and the operator requests elections too early. */
-  async #startAll(client: ClusterClient): Promise<void> {
+  async #startAll(client: PortableClient): Promise<void> {
     const { cluster } = this
     for (const node of cluster.nodes) await formatLost(cluster, node)
     const elections: Promise<void>[] = []
@@ -258,9 +258,12 @@ class RecoveryRun {
       .map(({ node }) => node)
   }
 
-  #newClient(): ClusterClient {
+  #newClient(): PortableClient {
     const bootstrap = this.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    return new ClusterClient(this.cluster.clientPorts(), { bootstrap, connectTimeoutMs: waitMsMax })
+    return new PortableClient(this.cluster.clientPorts(), {
+      bootstrap,
+      connectTimeoutMs: waitMsMax,
+    })
   }
 
   async #until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {

@@ -5,7 +5,7 @@
  * - No job starts before the job of the previous record has succeeded.
  */
 import { type Random } from '../../../../src/base/random.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { occurrenceMs } from '../checker/occurrence-checker.ts'
@@ -20,12 +20,12 @@ const { name } = serialTopic
 
 export class OverlapWorkload {
   readonly #context: WorkloadContext
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   /** The offsets of the jobs that have succeeded. */
   readonly #done = new Set<number>()
   readonly #violations: Violation[] = []
 
-  constructor(context: WorkloadContext, client: ClusterClient) {
+  constructor(context: WorkloadContext, client: PortableClient) {
     this.#context = context
     this.#client = client
   }

@@ -8,7 +8,7 @@
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type Random } from '../../../../src/base/random.ts'
 import { scheduledTopic } from '../../../../src/protocol/core/api/internal-topics.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type Producer } from '../../../../src/client/producer/producer.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
@@ -60,7 +60,7 @@ export class ScheduledWorkload implements ScenarioWorkload {
   readonly #context: WorkloadContext
   readonly #plan: ScheduledPlan
   readonly #checker: ScheduledChecker
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #schedules: SchedulesWorkload
   readonly #deduplication: DeduplicationWorkload
   readonly #windows: WindowWorkload
@@ -85,7 +85,7 @@ export class ScheduledWorkload implements ScenarioWorkload {
     this.#context = context
     this.#plan = plan
     this.#checker = new ScheduledChecker(plan.timing)
-    this.#client = new ClusterClient(ports, { bootstrap, requestTimeoutMs: 3000 })
+    this.#client = new PortableClient(ports, { bootstrap, requestTimeoutMs: 3000 })
     const { admin } = this.#client
     const topic = namedTopic.name
     this.#schedules = new SchedulesWorkload(context, admin, { ...plan, topic })

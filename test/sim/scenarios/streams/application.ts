@@ -1,5 +1,5 @@
 /** One process of the Streams application under test, on a machine that may be killed or paused. */
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { StreamsApp } from '../../../../src/features/streams/client/streams-app.ts'
@@ -26,7 +26,7 @@ const restartPauseMs = 100
 export class Application {
   readonly machine: SimMachine
   readonly #plan: ApplicationPlan
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #clock: Clock
   #app: StreamsApp | undefined
   #isStopped = false
@@ -38,7 +38,7 @@ export class Application {
     this.#plan = plan
     this.#clock = ports.clock
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient(ports, {
+    this.#client = new PortableClient(ports, {
       bootstrap,
       clientId: machine.name,
       requestTimeoutMs: 3000,

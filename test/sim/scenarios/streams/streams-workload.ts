@@ -5,7 +5,7 @@
  * is only stopped after that, because input that a task has not read appears in no result.
  */
 import { type Random } from '../../../../src/base/random.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { type Consumer } from '../../../../src/client/consumer/consumer.ts'
 import { type Producer } from '../../../../src/client/producer/producer.ts'
 import { type TopicHandle } from '../../../../src/client/topic-handle.ts'
@@ -59,7 +59,7 @@ export class StreamsWorkload implements ScenarioWorkload {
   readonly topics: readonly WorkloadTopic[]
   readonly #context: WorkloadContext
   readonly #plan: StreamsPlan
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #consumers: Consumer[] = []
   readonly #stopReading = new AbortController()
   readonly #reading: Promise<unknown>[] = []
@@ -87,7 +87,7 @@ export class StreamsWorkload implements ScenarioWorkload {
     const results = plan.operators.results.map((name) => resultTopics[name])
     this.topics = [lefts, rights, ...results].map(({ name }) => ({ name, partitionCount }))
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+    this.#client = new PortableClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
   }
 
   start(): void {

@@ -3,7 +3,7 @@
  * its table often enough for merges to happen, while the object store fails.
  */
 import { type Random } from '../../../../src/base/random.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { deadlineOf } from '../../../../src/client/cluster/deadline.ts'
 import { requestAnyBroker } from '../../../../src/client/cluster/request-any-broker.ts'
 import { type Producer } from '../../../../src/client/producer/producer.ts'
@@ -45,7 +45,7 @@ export class TableWorkload implements ScenarioWorkload {
   readonly #plan: TablePlan
   readonly #checker: TableChecker
   readonly #random: Random
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   #running: Promise<unknown> | undefined
   #phase: 'faults' | 'finishing' | 'flushed' | 'closed' = 'faults'
   #sendCount = 0
@@ -61,7 +61,7 @@ export class TableWorkload implements ScenarioWorkload {
       this.#checker.changed(key, bytes === undefined)
     }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+    this.#client = new PortableClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
   }
 
   start(): void {

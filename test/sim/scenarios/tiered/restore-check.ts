@@ -28,7 +28,7 @@ import {
   type RestoredTopic,
   restoreTopic,
 } from '../../../../src/features/tiered-storage/restore/restore.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { CoordinatorClient } from '../../../../src/client/cluster/coordinator-client.ts'
 import { ObjectStoreFault } from '../../../../src/ports/fault.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
@@ -63,7 +63,7 @@ class Interruption extends Error {
 
 export class RestoreCheck {
   readonly #context: WorkloadContext
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #random: Random
   readonly #copy: SimObjectStore
 
@@ -71,7 +71,7 @@ export class RestoreCheck {
     this.#context = context
     // The client first connects after the faults, as the restore command's new process would.
     const bootstrap = context.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient(context.cluster.clientPorts(), { bootstrap })
+    this.#client = new PortableClient(context.cluster.clientPorts(), { bootstrap })
     this.#random = context.cluster.scheduler.random.fork('restore')
     this.#copy = new SimObjectStore(context.cluster.scheduler)
   }

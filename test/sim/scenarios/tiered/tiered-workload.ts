@@ -6,7 +6,7 @@
 import { type Random } from '../../../../src/base/random.ts'
 import { type FetchResponse } from '../../../../src/protocol/core/api/fetch.ts'
 import { isRemoteStorageEnabled } from '../../../../src/features/tiered-storage/core/tiered/policy.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { partitionsOf } from '../cluster/final-state.ts'
@@ -46,7 +46,7 @@ export class TieredWorkload implements ScenarioWorkload {
   readonly #inner: ScenarioWorkload | undefined
   readonly #checker: BucketChecker
   readonly #random: Random
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #restore: RestoreCheck | undefined
   readonly #running: Promise<unknown>[] = []
   #reader: WorkloadConsumer | undefined
@@ -77,7 +77,7 @@ export class TieredWorkload implements ScenarioWorkload {
       return outcome
     })
     const options = { bootstrap, rack: context.shape.clientRack ?? '', requestTimeoutMs: 3000 }
-    this.#client = new ClusterClient({ ...ports, transport }, options)
+    this.#client = new PortableClient({ ...ports, transport }, options)
     this.#restore = plan.isRestored ? new RestoreCheck(context) : undefined
   }
 

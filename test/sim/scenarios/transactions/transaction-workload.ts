@@ -5,7 +5,7 @@
  * faults have ended, the older incarnations stop, no open transaction may block consumers, and both topics are read
  * once more.
  */
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { type Producer } from '../../../../src/client/producer/producer.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import {
@@ -59,7 +59,7 @@ export class TransactionWorkload implements ScenarioWorkload {
   readonly #writerContext: WriterContext
   readonly #checker = new TransactionChecker()
   readonly #counts = new Map<string, number>()
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #reader: WorkloadConsumer
   readonly #finalReader: WorkloadConsumer
   /** The records of the final read, by partition. */
@@ -84,7 +84,7 @@ export class TransactionWorkload implements ScenarioWorkload {
     this.#writerContext = { cluster, ledger, copies, transactionTimeoutMs, record, monitor }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, rack: context.shape.clientRack ?? '', requestTimeoutMs: 3000 }
-    this.#client = new ClusterClient(cluster.clientPorts(), options)
+    this.#client = new PortableClient(cluster.clientPorts(), options)
     this.#reader = this.#newReader((partition, records) => {
       this.#checker.observe({ type: 'got', partition, records })
       for (const { value } of records) {

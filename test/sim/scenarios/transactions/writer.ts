@@ -5,7 +5,7 @@
  */
 import { Defect } from '../../../../src/base/assert.ts'
 import { type Random } from '../../../../src/base/random.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type Producer } from '../../../../src/client/producer/producer.ts'
 import { type Transaction } from '../../../../src/client/producer/transaction.ts'
@@ -49,7 +49,7 @@ const fencedCountMax = 5
 export class TransactionalClient {
   readonly machine: SimMachine
   readonly clock: Clock
-  readonly client: ClusterClient
+  readonly client: PortableClient
   producer: Producer
   readonly #newProducer: () => Producer
   readonly #isNewest: () => boolean
@@ -63,7 +63,7 @@ export class TransactionalClient {
     const transport = withTransactionRecorder(ports.transport, ports.clock, context)
     const bootstrap = context.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const options = { bootstrap, clientId: name, requestTimeoutMs: 3000 }
-    this.client = new ClusterClient({ ...ports, transport }, options)
+    this.client = new PortableClient({ ...ports, transport }, options)
     const producerOptions = {
       transactionalId,
       transactionTimeoutMs: context.transactionTimeoutMs,

@@ -3,7 +3,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/protocol/core/record/batch-writer.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { agedName, agedProducer, remainingEpochCount } from './aged-counters.ts'
 import { type YearCluster } from './year-cluster.ts'
@@ -12,7 +12,7 @@ const batchCount = 4
 
 export async function crossLimits(
   cluster: YearCluster,
-  client: ClusterClient,
+  client: PortableClient,
   boundary: number,
 ): Promise<readonly Violation[]> {
   const expected = await wrapSequence(cluster, client)
@@ -51,7 +51,7 @@ export async function crossLimits(
 }
 
 /** Sends each batch twice, as a producer does after a lost response. One of the batches spans the wrap. */
-async function wrapSequence(cluster: YearCluster, client: ClusterClient): Promise<string[]> {
+async function wrapSequence(cluster: YearCluster, client: PortableClient): Promise<string[]> {
   const { topicIds, topics } = cluster.image()
   const topicId = present(topicIds.get(agedName), 'the aged topic')
   const leader = present(topics.get(topicId)?.partitions[0]?.leader, 'its leader')

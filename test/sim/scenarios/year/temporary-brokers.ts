@@ -3,7 +3,7 @@
  * or a client keeps per broker adds up.
  */
 import { nodeId } from '../../../../src/base/id.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type YearCluster } from './year-cluster.ts'
 
 const name = 'temporary'
@@ -11,7 +11,7 @@ const name = 'temporary'
 /** Adds each broker in turn, lets it lead, follow and receive a transaction marker, and removes it again. */
 export async function useTemporaryBrokers(
   cluster: YearCluster,
-  operator: ClusterClient,
+  operator: PortableClient,
 ): Promise<void> {
   const { admin } = operator
   const ids = cluster.nodes.map(({ planned }) => planned.id)

@@ -5,7 +5,7 @@
 import { type Random } from '../../../../src/base/random.ts'
 import { type ScramCredential } from '../../../../src/protocol/core/security/scram.ts'
 import { StreamsBuilder } from '../../../../src/features/streams/core/topology/builder/streams-builder.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { CoordinatorClient } from '../../../../src/client/cluster/coordinator-client.ts'
 import { requestAnyBroker } from '../../../../src/client/cluster/request-any-broker.ts'
 import { serde } from '../../../../src/client/serde.ts'
@@ -16,7 +16,7 @@ import { dayMs, type YearCluster } from './year-cluster.ts'
 export interface TenantDeps {
   readonly cluster: YearCluster
   /** The one client that lives all year. */
-  readonly operator: ClusterClient
+  readonly operator: PortableClient
   readonly random: Random
 }
 
@@ -87,7 +87,7 @@ export class Tenant {
     await this.#alterUser(undefined)
   }
 
-  async #produce(client: ClusterClient): Promise<void> {
+  async #produce(client: PortableClient): Promise<void> {
     const producer = client.producer({ lingerMs: 0 })
     const [state, jobs] = [this.#topic('state'), this.#topic('jobs')]
     for (let index = 0; index < recordCount; index++) {
@@ -106,7 +106,7 @@ export class Tenant {
   }
 
   /** The consumer stays open, so a crash leaves its member behind. */
-  async #consume(client: ClusterClient): Promise<void> {
+  async #consume(client: PortableClient): Promise<void> {
     const consumer = client.consumer({ group: `${this.#name}-readers`, from: 'earliest' })
     let count = 0
     for await (const _ of consumer.subscribe(this.#topic('events')))
@@ -114,7 +114,7 @@ export class Tenant {
   }
 
   /** One job is retried through the retry topic, and then dead-lettered. */
-  async #work(client: ClusterClient): Promise<void> {
+  async #work(client: PortableClient): Promise<void> {
     const stop = new AbortController()
     const queue = client.queue(this.#topic('jobs'), {
       group: `${this.#name}-workers`,
@@ -139,7 +139,7 @@ export class Tenant {
     await running
   }
 
-  async #count(client: ClusterClient): Promise<void> {
+  async #count(client: PortableClient): Promise<void> {
     const builder = new StreamsBuilder()
     let count = 0
     builder
@@ -157,7 +157,7 @@ export class Tenant {
   }
 
   /** The SDK has no classic protocol. This member never syncs, so its session expires. */
-  async #joinClassicGroup(client: ClusterClient): Promise<void> {
+  async #joinClassicGroup(client: PortableClient): Promise<void> {
     const groupId = `${this.#name}-classic`
     const request = {
       groupId,
@@ -174,7 +174,7 @@ export class Tenant {
     if (!outcome.ok) throw new Error(outcome.message)
   }
 
-  async #leaveTransactionOpen(client: ClusterClient): Promise<void> {
+  async #leaveTransactionOpen(client: PortableClient): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       client
         .producer({ transactionalId: `${this.#name}-crashed`, lingerMs: 0 })

@@ -3,7 +3,7 @@ import { textOf } from '../../../../src/base/bytes.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { type Random } from '../../../../src/base/random.ts'
 import { occurrenceHeaderNames } from '../../../../src/features/queues/core/api/schedules.ts'
-import { type ClusterClient } from '../../../../src/client/client.ts'
+import { type PortableClient } from '../../../portable-client.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { dayMs } from './year-cluster.ts'
 
@@ -18,10 +18,10 @@ const timings = [
 ] as const
 
 export class WeeklySchedule {
-  readonly #client: ClusterClient
+  readonly #client: PortableClient
   readonly #timing: (typeof timings)[number]
 
-  constructor(client: ClusterClient, random: Random) {
+  constructor(client: PortableClient, random: Random) {
     this.#client = client
     this.#timing = present(timings[random.below(timings.length)], 'a time zone')
   }

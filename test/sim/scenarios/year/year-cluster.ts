@@ -4,7 +4,7 @@
  */
 import { present } from '../../../../src/base/assert.ts'
 import { type MetadataImage } from '../../../../src/cluster/metadata/core/image/image.ts'
-import { ClusterClient } from '../../../../src/client/client.ts'
+import { PortableClient } from '../../../portable-client.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'
 import { type Ports } from '../../../../src/ports/ports.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
@@ -65,7 +65,7 @@ export class YearCluster {
   }
 
   /** Starts a client process on a new machine. */
-  newClient(clientId: string): { readonly client: ClusterClient; readonly machine: SimMachine } {
+  newClient(clientId: string): { readonly client: PortableClient; readonly machine: SimMachine } {
     const { machine, ports } = this.sim.clientMachine()
     const bootstrap = this.sim
       .bootstrap()
@@ -79,7 +79,7 @@ export class YearCluster {
     }
     const background = this.#plan.hasBackgroundTimers === true && { background: own.clock }
     const clock = { ...own.clock, ...background, ...(skips && { skips }) }
-    return { client: new ClusterClient({ ...own, clock }, { bootstrap, clientId }), machine }
+    return { client: new PortableClient({ ...own, clock }, { bootstrap, clientId }), machine }
   }
 
   /** Lets `ms` pass, and simulates only the moments in which something is due. */

@@ -23,9 +23,12 @@ import { type JobFinder, type JobQuery } from './job-finder.ts'
 import { JobLookups } from './job-lookups.ts'
 import { type JobInfo } from './job-types.ts'
 import { type GroupAdminDeps } from '../../../../client/admin/group-admin.ts'
-import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
+import { type ScheduledClient, type ScheduledAdmin } from '../schedules/scheduled-admin.ts'
 
-export type JobAdminDeps = GroupAdminDeps & { readonly scheduledClient: ScheduledClient }
+export type JobAdminDeps = GroupAdminDeps & {
+  readonly scheduled: ScheduledAdmin
+  readonly scheduledClient: ScheduledClient
+}
 
 type QueueQuery = Pick<JobQuery, 'topic' | 'group' | 'deadline' | 'isWhole'> & {
   /** Default: the topics that workers and the manual use. */

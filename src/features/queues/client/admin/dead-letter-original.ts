@@ -7,7 +7,7 @@ import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
 import { Consumer } from '../../../../client/consumer/consumer.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { type StoredDeadLetter } from './dead-letter-topic.ts'
-import { type TopicReadDeps } from '../../../../client/admin/read-topic.ts'
+import { type TopicReadDeps } from './read-topic.ts'
 
 /**
  * Returns undefined if the original is gone or the caller may not read it. After a topic is recreated, another record

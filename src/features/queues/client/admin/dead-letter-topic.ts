@@ -26,7 +26,7 @@ import { errorOfRejection, SluiceError } from '../../../../client/errors.ts'
 import { isAuthorizationError, type UsedResources } from '../../../../client/cluster/permissions.ts'
 import { type Producer } from '../../../../client/producer/producer.ts'
 import { readOrigins } from '../../../../client/admin/ownership-facts.ts'
-import { readTopic, type TopicReadDeps } from '../../../../client/admin/read-topic.ts'
+import { readTopic, type TopicReadDeps } from './read-topic.ts'
 
 /** A record of a dead-letter topic, with its parsed headers. */
 export interface StoredDeadLetter extends ParsedDeadLetter {

@@ -20,11 +20,7 @@ import { type CallOptions } from '../../../../client/records.ts'
 import { type NamedTopic, nameOf } from '../../../../client/topic-handle.ts'
 import { purgeByReset } from './alter-share-offsets.ts'
 import { discardJobs } from './discard-jobs.ts'
-import {
-  type GroupAdmin,
-  type GroupAdminDeps,
-  type GroupDetail,
-} from '../../../../client/admin/group-admin.ts'
+import { type GroupDetail } from '../../../../client/admin/group-admin.ts'
 import { JobAdmin } from './job-admin.ts'
 import {
   type CancelJobOptions,
@@ -48,7 +44,8 @@ import {
 import { countEmptyLag } from './exact-counts.ts'
 import { rejectTopicName } from './require-share-group.ts'
 import { requireOwnRetries, topicsOf } from './retry-ownership.ts'
-import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
+import { type ScheduledClient, type ScheduledAdmin } from '../schedules/scheduled-admin.ts'
+import { type AdminDeps } from '../../../../client/client-feature.ts'
 
 /** Options of `queues.purge`. */
 export interface PurgeOptions extends CallOptions {
@@ -85,8 +82,8 @@ export interface PurgedQueue {
   readonly snapshot: string
 }
 
-interface QueueAdminDeps extends GroupAdminDeps {
-  readonly groups: GroupAdmin
+interface QueueAdminDeps extends AdminDeps {
+  readonly scheduled: ScheduledAdmin
   readonly scheduledClient: ScheduledClient
 }
 

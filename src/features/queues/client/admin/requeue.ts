@@ -28,7 +28,7 @@ import {
   withJobIdHeader,
 } from '../../../../protocol/core/record/job-id-header.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
-import { uniqueFields } from '../schedules/scheduled-router.ts'
+import { uniqueFields } from '../producer/scheduled-router.ts'
 import { type ProducerRecord, type SendResult } from '../../../../client/records.ts'
 
 /** A record, and where a group dead-lettered it. */

@@ -9,7 +9,7 @@ import {
 import { jobIdIn, withJobIdHeader } from '../../../../protocol/core/record/job-id-header.ts'
 import { parseRecordId, recordIdOf } from '../../../../protocol/core/record/record-id.ts'
 import { retryNameOf } from '../../../../protocol/core/record/retry-headers.ts'
-import { type TopicReadDeps } from '../../../../client/admin/read-topic.ts'
+import { type TopicReadDeps } from './read-topic.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { remainingMs } from '../../../../client/cluster/deadline.ts'
 import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'

@@ -10,7 +10,7 @@ import { SluiceError } from '../../../../client/errors.ts'
 import { rejectOption } from '../../../../client/handler/options.ts'
 import { type CallOptions } from '../../../../client/records.ts'
 import { type GroupAdmin, type GroupDetail } from '../../../../client/admin/group-admin.ts'
-import { readTopic, type TopicReadDeps } from '../../../../client/admin/read-topic.ts'
+import { readTopic, type TopicReadDeps } from './read-topic.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 
 interface OwnershipDeps extends TopicReadDeps {

@@ -5,12 +5,8 @@
  */
 import { commandLine } from '../../../../base/command-line.ts'
 import { defaultRetryTopic, queueOf } from '../../../../cluster/ownership/core/names.ts'
-import { type TopicReadDeps } from '../../../../client/admin/read-topic.ts'
-import {
-  findReaders,
-  readersText,
-  type TopicReader,
-} from '../../../../client/admin/topic-readers.ts'
+import { type TopicReadDeps } from './read-topic.ts'
+import { findReaders, readersText, type TopicReader } from './topic-readers.ts'
 import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { rejectOption } from '../../../../client/handler/options.ts'

@@ -14,7 +14,7 @@ import {
 import { sleep } from '../../../../runtime/sleep.ts'
 import { type Admin } from '../../../../client/admin/admin.ts'
 import { readOverrides } from '../../../../client/admin/ownership-facts.ts'
-import { findReaders } from '../../../../client/admin/topic-readers.ts'
+import { findReaders } from '../admin/topic-readers.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { checkDeadline, type Deadline, remainingMs } from '../../../../client/cluster/deadline.ts'
 import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'

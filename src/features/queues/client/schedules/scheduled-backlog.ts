@@ -3,14 +3,7 @@ import { scheduledBacklog } from '../../core/schedule/backlog.ts'
 import { isCancelledOrClosed, SluiceError } from '../../../../client/errors.ts'
 import { type CallOptions } from '../../../../client/records.ts'
 import { type ScheduledAdmin } from './scheduled-admin.ts'
-
-/** The scheduled records that one of a share group's topics will receive. */
-export interface ScheduledBacklog {
-  /** Name of the topic: the queue's own for delayed jobs, or its retry topic for jobs in a long backoff. */
-  readonly topic: string
-  /** Number of records that are not yet due. */
-  readonly count: number
-}
+import { type ScheduledBacklog } from '../../../../client/client-hooks.ts'
 
 /** A group's description must not wait long for a partition of `__scheduled` that has no leader. */
 const timeoutMsMax = 3000

@@ -18,8 +18,8 @@ import {
 } from '../../../../client/consumer/consumed-record.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { openBatch, openedBatchOf } from '../../../../client/consumer/fetch-collector.ts'
-import { ConsumerSchemas } from '../../../schemas/client/consumer-schemas.ts'
-import { hasSchemas } from '../../../schemas/client/schema-serde.ts'
+import { ConsumerSchemas } from '../../../../client/consumer/consumer-schemas.ts'
+import { hasSchemas } from '../../../../client/schema-binding.ts'
 
 /**
  * Records of a batch larger than this are copied out individually. Otherwise each job would retain the batch and its

@@ -22,7 +22,7 @@ import {
 import { type QueueLevel, QueueRun } from './queue-run.ts'
 import { QueueTopics } from './queue-topics.ts'
 import { ShareMember } from './share-member.ts'
-import { ConsumerSchemas } from '../../../schemas/client/consumer-schemas.ts'
+import { ConsumerSchemas } from '../../../../client/consumer/consumer-schemas.ts'
 import { acceptLingerMs } from '../../core/api/share-groups.ts'
 import { type ActiveRuns } from '../../../../client/handler/active-runs.ts'
 

@@ -8,7 +8,11 @@ import { ByteWriter, concatBytes, MalformedBytesError } from '../../../../base/b
 import { epoch, offset, partitionIndex, type Offset } from '../../../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
-import { decodeScheduleHeader, deduplicationProblem, type ScheduleSpec } from '../api/scheduled.ts'
+import { deduplicationProblem } from '../api/scheduled.ts'
+import {
+  decodeScheduleHeader,
+  type ScheduleSpec,
+} from '../../../../protocol/core/record/schedule-header.ts'
 import {
   baseSequence,
   batchBytes,

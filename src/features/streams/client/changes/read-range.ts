@@ -5,7 +5,7 @@ import { remainingRecordsOptions } from '../../../../config/client-defaults.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { cancelled } from '../../../../client/cluster/deadline.ts'
 import { FetchCollector } from '../../../../client/consumer/fetch-collector.ts'
-import { type KeyValueSerdes } from '../../../schemas/client/consumer-schemas.ts'
+import { type KeyValueSerdes } from '../../../../client/schema-binding.ts'
 import { type FailedRecord } from '../streams-options.ts'
 import { PartitionInput } from '../tasks/partition-input.ts'
 

@@ -6,11 +6,14 @@
 import { changelogTopic } from '../../../../cluster/ownership/core/names.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { type Topology } from '../../core/topology/topology.ts'
-import { subjectOf } from '../../../schemas/core/wire-format.ts'
+import { subjectOf } from '../../../../protocol/core/record/schema-id.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
-import { schemaCacheOf } from '../../../schemas/client/schema-cache.ts'
-import { type KeyValueSerdes } from '../../../schemas/client/consumer-schemas.ts'
-import { hasSchemas, type SchemaBinding, bindingOf } from '../../../schemas/client/schema-serde.ts'
+import {
+  hasSchemas,
+  type SchemaBinding,
+  bindingOf,
+  type KeyValueSerdes,
+} from '../../../../client/schema-binding.ts'
 import { type Deadline } from '../../../../client/cluster/deadline.ts'
 
 export interface AppSchemas {
@@ -33,7 +36,7 @@ interface SchemasDeps {
 
 /** The key or value schema of a topic or store that the application writes. */
 interface WrittenSchema {
-  readonly use: SchemaBinding<unknown>
+  readonly use: SchemaBinding
   readonly subject: string
   /** True for an internal topic or changelog, whose schemas are always registered. */
   readonly isInternal: boolean
@@ -49,22 +52,21 @@ export function usesSchemas(topology: Topology): boolean {
 
 export async function registerSchemas(topology: Topology, deps: SchemasDeps): Promise<AppSchemas> {
   const { cluster, fullNameOf, deadline } = deps
-  const known = schemaCacheOf(cluster)
   const written = writtenSchemas(topology, deps)
-  const ids = new Map<SchemaBinding<unknown>, number>()
+  const ids = new Map<SchemaBinding, number>()
   for (const { use, subject, isInternal } of written) {
-    const id = await known.idOf(use.codec, {
+    const id = await use.idIn(cluster, {
       subject,
       registers: isInternal || use.registers,
       deadline,
     })
-    await known.load(id, deadline)
+    await use.schemasOf(cluster).load(id, deadline)
     ids.set(use, ids.get(use) ?? id)
   }
   const loadInternalSchemas: AppSchemas['loadInternalSchemas'] = async (signal) => {
     const until = { atMs: cluster.ports.clock.nowMs() + loadMsMax, ...(signal && { signal }) }
-    for (const { subject, isInternal } of written)
-      if (isInternal) await known.loadSubject(subject, until)
+    for (const { use, subject, isInternal } of written)
+      if (isInternal) await use.schemasOf(cluster).loadSubject(subject, until)
   }
   await loadInternalSchemas(deadline.signal)
   const sources = new Map<string, KeyValueSerdes>()
@@ -79,8 +81,7 @@ export async function registerSchemas(topology: Topology, deps: SchemasDeps): Pr
     const all = new Set(
       topology.serdes().flatMap((pair) => sides.flatMap((side) => bindingOf(pair[side]) ?? [])),
     )
-    for (const use of all)
-      releases.push(use.hold({ clusterId: cluster.cache.clusterId, known, id: ids.get(use) }))
+    for (const use of all) releases.push(use.hold(cluster, ids.get(use)))
   } catch (cause) {
     release()
     throw cause

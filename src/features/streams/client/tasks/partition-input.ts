@@ -11,7 +11,7 @@ import { type BytesRecord } from '../../core/topology/record.ts'
 import { BatchIterator, type ConsumedRecord } from '../../../../client/consumer/consumed-record.ts'
 import { type FetchCollector } from '../../../../client/consumer/fetch-collector.ts'
 import { type BytesTopic, topic } from '../../../../client/topic-handle.ts'
-import { type KeyValueSerdes } from '../../../schemas/client/consumer-schemas.ts'
+import { type KeyValueSerdes } from '../../../../client/schema-binding.ts'
 
 type ConsumedBytes = ConsumedRecord<Uint8Array, Uint8Array | undefined>
 

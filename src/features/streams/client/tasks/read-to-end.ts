@@ -7,7 +7,7 @@ import { type Clock } from '../../../../ports/clock.ts'
 import { TimeSlicer } from '../../../../runtime/time-slicer.ts'
 import { PartitionInput } from './partition-input.ts'
 import { type FailedRecord } from '../streams-options.ts'
-import { type KeyValueSerdes } from '../../../schemas/client/consumer-schemas.ts'
+import { type KeyValueSerdes } from '../../../../client/schema-binding.ts'
 
 const earliest = { type: 'earliest' } as const
 

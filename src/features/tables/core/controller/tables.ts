@@ -4,13 +4,8 @@ import { reject, type Rejection } from '../../../../protocol/core/api/error-code
 import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { clusterResource, topicResource } from '../../../../config/effective-config.ts'
 import { restoreKey } from '../../../../config/record-origins.ts'
-import {
-  tableModeKey,
-  tableNameKey,
-  tableRetentionKey,
-  warehouseKey,
-  warehouseUrlOf,
-} from '../../settings.ts'
+import { tableRetentionKey, warehouseKey, warehouseUrlOf } from '../../settings.ts'
+import { tableModeKey, tableNameKey } from '../../../../cluster/ownership/core/names.ts'
 import {
   storeMarkKey,
   storeMarkOf,

@@ -1,7 +1,8 @@
 /** Derives a topic's table policy from its configs. */
 import { type ConfigLayers, topicResource } from '../../../../config/effective-config.ts'
 import { type ValuesOf } from '../../../../config/define.ts'
-import { tableModeKey, tableNameKey, topicSettings as tableTopicSettings } from '../../settings.ts'
+import { topicSettings as tableTopicSettings } from '../../settings.ts'
+import { tableModeKey, tableNameKey } from '../../../../cluster/ownership/core/names.ts'
 import { parseStoredValue } from '../../../../config/value.ts'
 import {
   type MetadataImage,

@@ -4,7 +4,7 @@
  */
 import { textOf } from '../../../../../src/base/bytes.ts'
 import { type NewAcl } from '../../../../../src/client/admin/security-admin.ts'
-import { type ClusterClient } from '../../../../../src/client/client.ts'
+import { type PortableClient } from '../../../../portable-client.ts'
 import { type Producer } from '../../../../../src/client/producer/producer.ts'
 import { onCluster, type ClusterFixture } from '../../../client/cluster-fixture.ts'
 
@@ -18,7 +18,7 @@ export interface Arrival {
 }
 
 export interface ScheduleFixture extends ClusterFixture {
-  readonly client: ClusterClient
+  readonly client: PortableClient
   readonly producer: Producer
   readonly arrivals: readonly Arrival[]
   readonly values: () => readonly string[]

@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest'
 import { textOf } from '../../../../../src/base/bytes.ts'
 import { serde, topic } from '../../../../../src/app/sdk/index.ts'
-import { type ClusterClient } from '../../../../../src/client/client.ts'
+import { type PortableClient } from '../../../../portable-client.ts'
 import { acl, onSchedule, secured } from './schedule-fixture.ts'
 
 const everySecond = { everyMs: 1000, value: 'tick' }
 
 /** Returns the occurrence times of the records in `jobs`. */
-async function occurrences(client: ClusterClient): Promise<readonly number[]> {
+async function occurrences(client: PortableClient): Promise<readonly number[]> {
   const times: number[] = []
   await using consumer = client.consumer({ from: 'earliest' })
   for await (const { headers } of consumer.subscribe('jobs', { until: 'end' })) {

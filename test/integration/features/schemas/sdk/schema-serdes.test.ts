@@ -10,7 +10,7 @@ import {
   topic,
   type TopicHandle,
 } from '../../../../../src/app/sdk/index.ts'
-import { ReadableRecords } from '../../../../../src/app/sdk/readable-records.ts'
+import { ReadableRecords } from '../../../../../src/features/schemas/admin/readable-records.ts'
 import {
   StreamsApp,
   StreamsBuilder,

@@ -3,7 +3,7 @@ import { beforeAll, expect, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { restoreCluster } from '../../../../../src/features/tiered-storage/restore/restore-cluster.ts'
 import { restoreUnit } from '../../../../../src/features/tiered-storage/restore/restore-unit.ts'
-import { type ClusterClient } from '../../../../../src/client/client.ts'
+import { type PortableClient } from '../../../../portable-client.ts'
 import { serde } from '../../../../../src/client/serde.ts'
 import { topic } from '../../../../../src/client/topic-handle.ts'
 import { openPoint } from '../../../../sim/scenarios/backup/point-checker.ts'
@@ -127,7 +127,7 @@ beforeAll(async () => {
   await withTieredCluster(1, write, small)
 })
 
-async function restore(fixture: TieredFixture, client: ClusterClient = fixture.client) {
+async function restore(fixture: TieredFixture, client: PortableClient = fixture.client) {
   const from = await openPoint(frozenStore(objects), fixture.on.cluster.clock, -1)
   return restoreCluster(client, from, options)
 }

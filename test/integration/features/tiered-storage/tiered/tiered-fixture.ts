@@ -9,7 +9,7 @@ import {
   BackupReader,
   type TopicBackup,
 } from '../../../../../src/features/tiered-storage/restore/backup-reader.ts'
-import { type ClusterClient } from '../../../../../src/client/client.ts'
+import { type PortableClient } from '../../../../portable-client.ts'
 import { serde } from '../../../../../src/client/serde.ts'
 import { type HostedPartition } from '../../../../../src/log/partitions/hosted-partition.ts'
 import { Bucket } from '../../../../../src/features/tiered-storage/broker/tiered/bucket.ts'
@@ -50,8 +50,8 @@ export function numbers(from: number, to: number): readonly string[] {
 /** Its methods refer to partition 0 of topic `t`, unless another topic is given. */
 export class TieredFixture {
   readonly on: ClusterFixture
-  readonly client: ClusterClient
-  readonly admin: ClusterClient['admin']
+  readonly client: PortableClient
+  readonly admin: PortableClient['admin']
   readonly store: SimObjectStore
 
   constructor(fixture: ClusterFixture) {

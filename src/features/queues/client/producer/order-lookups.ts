@@ -1,9 +1,9 @@
 /** Knows whether a queue that is ordered by key reads a topic. A producer asks only about a record whose order it cannot keep. */
-import { RecentMap } from '../../base/recent-map.ts'
-import { type Lifecycle } from '../../runtime/lifecycle.ts'
-import { type ClusterView } from '../cluster/cluster-view.ts'
-import { SluiceError, sluiceErrorOf } from '../errors.ts'
-import { ScheduledClient } from '../../features/queues/client/schedules/scheduled-admin.ts'
+import { RecentMap } from '../../../../base/recent-map.ts'
+import { type Lifecycle } from '../../../../runtime/lifecycle.ts'
+import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
+import { SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
+import { ScheduledClient } from '../schedules/scheduled-admin.ts'
 
 interface LookupDeps {
   readonly cluster: ClusterView

@@ -1,15 +1,11 @@
 /** Converts keys and values between their schema registry encoding and JSON, for the CLI and the console. */
-import { RecentMap } from '../../base/recent-map.ts'
-import { type StepBudget } from '../../base/step-budget.ts'
-import { schemaIdAt } from '../../protocol/core/record/schema-id.ts'
-import {
-  recordJson,
-  type RecordJson,
-  type RecordJsonOptions,
-} from '../../features/schemas/host/record-json.ts'
-import { type ClusterView } from '../../client/cluster/cluster-view.ts'
-import { SluiceError, sluiceErrorOf } from '../../client/errors.ts'
-import { schemaCacheOf } from '../../features/schemas/client/schema-cache.ts'
+import { RecentMap } from '../../../base/recent-map.ts'
+import { type StepBudget } from '../../../base/step-budget.ts'
+import { schemaIdAt } from '../../../protocol/core/record/schema-id.ts'
+import { recordJson, type RecordJson, type RecordJsonOptions } from '../host/record-json.ts'
+import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
+import { SluiceError, sluiceErrorOf } from '../../../client/errors.ts'
+import { schemaCacheOf } from '../client/schema-cache.ts'
 
 /** A key or value as JSON. */
 export interface ReadableValue {

@@ -1,9 +1,9 @@
 /** Reads the records of a topic for an admin call, without a group. */
-import { remainingRecordsOptions } from '../../config/client-defaults.ts'
-import { type ClusterView } from '../cluster/cluster-view.ts'
-import { type Deadline, withDeadline } from '../cluster/deadline.ts'
-import { type ConsumedRecord } from '../consumer/consumed-record.ts'
-import { Consumer, type SubscribeOptions } from '../consumer/consumer.ts'
+import { remainingRecordsOptions } from '../../../../config/client-defaults.ts'
+import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
+import { type Deadline, withDeadline } from '../../../../client/cluster/deadline.ts'
+import { type ConsumedRecord } from '../../../../client/consumer/consumed-record.ts'
+import { Consumer, type SubscribeOptions } from '../../../../client/consumer/consumer.ts'
 
 export interface TopicReadDeps {
   readonly cluster: ClusterView

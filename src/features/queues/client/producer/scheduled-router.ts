@@ -7,30 +7,34 @@ import { offset as offsetOf, partitionIndex } from '../../../../base/id.ts'
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import {
   scheduleIdOf,
-  encodeScheduleHeader,
   deduplicationProblem,
   epochMsMin,
   shownNumber,
+} from '../../core/api/scheduled.ts'
+import {
+  encodeScheduleHeader,
   type Due,
   type Deduplication,
-} from '../../core/api/scheduled.ts'
+} from '../../../../protocol/core/record/schedule-header.ts'
 import { utf8 } from '../../../../base/bytes.ts'
 import { type TopicQueues } from '../../../../client/core/accumulator.ts'
 import { partitionOfKey } from '../../../../client/core/murmur2.ts'
-import { type RecordInput } from '../../../../client/core/partition-queue.ts'
 import { partitionOfName } from '../../core/schedule/scheduled-partition.ts'
 import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { type Delivery, isAwaited } from '../../../../client/producer/deliveries.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { type FullProducerOptions, type ProducerRecord } from '../../../../client/records.ts'
-import {
-  type ProducerTopic,
-  type ProducerTopics,
-} from '../../../../client/producer/producer-topics.ts'
-import { type SendOutcomes } from '../../../../client/producer/send-outcomes.ts'
+import { type ProducerTopic } from '../../../../client/producer/waiting-calls.ts'
+import { SendOutcomes } from './send-outcomes.ts'
 import { withJobId } from '../../../../client/producer/send-result.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
+import {
+  type RoutedRecord,
+  type SchedulerDeps,
+  type Scheduler,
+} from '../../../../client/producer/scheduler.ts'
+import { KeySequencer } from './key-sequencer.ts'
 
 /** The field of a record in which `client.jobs` passes the scope of its ID. It is no part of the public API. */
 export const jobScope = Symbol('job scope')
@@ -41,14 +45,6 @@ export type JobRecord<K, V> = ProducerRecord<K, V> & {
 /** The fields of a unique job. The shortest window makes the broker report whether it was a duplicate. */
 export function uniqueFields(id: string): Omit<JobRecord<never, never>, 'key' | 'value'> {
   return { deduplicationId: id, deduplicationWindowMs: 1, [jobScope]: 'unique' }
-}
-
-/** A record and the queue to which it is appended. */
-export interface RoutedRecord {
-  readonly topic: TopicQueues<Delivery>
-  readonly partition: number | undefined
-  readonly input: RecordInput
-  readonly delivery: Delivery | undefined
 }
 
 /** After a failed lookup of `__scheduled`, scheduled records fail for this long without another lookup. */
@@ -97,24 +93,37 @@ function dueTimeOf(record: ProducerRecord<unknown, unknown>): Due {
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
-export class ScheduledRouter {
+export function newScheduler(cluster: ClusterView, deps: SchedulerDeps): Scheduler {
+  const { options, lifecycle, buffer, wake, progressed } = deps
+  const outcomes = new SendOutcomes(cluster, lifecycle, progressed)
+  const router = new ScheduledRouter(cluster, deps, outcomes)
+  const sequencer = new KeySequencer({
+    cluster,
+    options,
+    wake,
+    lifecycle,
+    isReady: () => router.isReady(),
+    append: (record) => {
+      const to = record.input.due === undefined ? record : router.route(record, record.input.due)
+      return to !== undefined && buffer(to)
+    },
+  })
+  return { dueOf, sequencer, outcomes }
+}
+
+class ScheduledRouter {
   readonly #cluster: ClusterView
-  readonly #topics: ProducerTopics
+  readonly #topicOf: SchedulerDeps['topicOf']
   readonly #options: FullProducerOptions
   readonly #outcomes: SendOutcomes
   #scheduledTopic: ProducerTopic | undefined
   /** Round-robin counter that spreads keyless records over the partitions of their target topic. */
   #roundRobin: number | undefined
 
-  constructor(
-    cluster: ClusterView,
-    producerTopics: ProducerTopics,
-    options: FullProducerOptions,
-    outcomes: SendOutcomes,
-  ) {
+  constructor(cluster: ClusterView, { topicOf, options }: SchedulerDeps, outcomes: SendOutcomes) {
     this.#outcomes = outcomes
     this.#cluster = cluster
-    this.#topics = producerTopics
+    this.#topicOf = topicOf
     this.#options = options
   }
 
@@ -170,7 +179,7 @@ export class ScheduledRouter {
     const failure = this.#scheduledTopic?.failure
     if (failure !== undefined && this.#cluster.ports.clock.nowMs() - failure.atMs < failureMs)
       throw failure.error
-    this.#scheduledTopic = this.#topics.of(scheduledTopic)
+    this.#scheduledTopic = this.#topicOf(scheduledTopic)
     return this.#scheduledTopic.queues
   }
 

@@ -2,27 +2,20 @@
  * Loads the schemas of a batch before any of its records is delivered, so that keys and values can be deserialized
  * synchronously. An unresponsive registry is not the fault of a record, so the batch stays buffered and is tried again.
  */
-import { MalformedBytesError } from '../../../base/bytes.ts'
-import { type Serde } from '../../../base/serde.ts'
-import { RecordCursor } from '../../../protocol/core/record/batch-reader.ts'
-import { schemaIdAt } from '../../../protocol/core/record/schema-id.ts'
-import { sleep } from '../../../runtime/sleep.ts'
-import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
-import { type OpenedBatch } from '../../../client/consumer/consumed-record.ts'
-import { SluiceError } from '../../../client/errors.ts'
-import { type TopicHandle } from '../../../client/topic-handle.ts'
-import { schemaCacheOf } from './schema-cache.ts'
-import { boundSerde, hasSchemas, noId, bindingOf } from './schema-serde.ts'
+import { MalformedBytesError } from '../../base/bytes.ts'
+import { type Serde } from '../../base/serde.ts'
+import { RecordCursor } from '../../protocol/core/record/batch-reader.ts'
+import { schemaIdAt } from '../../protocol/core/record/schema-id.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type OpenedBatch } from './consumed-record.ts'
+import { SluiceError } from '../errors.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+import { boundSerde, hasSchemas, noId, bindingOf, type KeyValueSerdes } from '../schema-binding.ts'
 
 /** How long a lookup may take before the consumer checks whether it was stopped. */
 const lookupTimeoutMs = 3000
 const pauseMs = 100
-
-/** The key and value serdes of a topic, of any type. */
-export interface KeyValueSerdes {
-  readonly key: object
-  readonly value: object
-}
 
 export class ConsumerSchemas {
   readonly #cluster: ClusterView
@@ -43,9 +36,8 @@ export class ConsumerSchemas {
   /** Returns the topic with serdes that use the schemas which `load` has fetched. */
   bind<K, V>(topic: TopicHandle<K, V>): TopicHandle<K, V> {
     if (!hasSchemas(topic)) return topic
-    const cache = [schemaCacheOf(this.#cluster)]
     const bind = <T>(serde: Serde<T>): Serde<T> =>
-      boundSerde(serde, (use) => use.bound(() => noId, cache))
+      boundSerde(serde, (use) => use.boundTo(this.#cluster, () => noId))
     const bound = this.#bound.get(topic) ?? {
       name: topic.name,
       key: bind(topic.key),
@@ -61,7 +53,8 @@ export class ConsumerSchemas {
    */
   async load(serdes: KeyValueSerdes, batches: readonly OpenedBatch[]): Promise<boolean> {
     const { clock } = this.#cluster.ports
-    const cache = schemaCacheOf(this.#cluster)
+    const cache = (bindingOf(serdes.key) ?? bindingOf(serdes.value))?.schemasOf(this.#cluster)
+    if (cache === undefined) return true
     const deadline = { atMs: clock.nowMs() + lookupTimeoutMs }
     try {
       for (const id of idsIn(serdes, batches))

@@ -4,17 +4,17 @@
  * a record until the earlier ones of its key are in the topic. Different keys do not wait for each other's outcomes.
  * A transaction or a delay leaves no outcome to wait for, so such a record is rejected if an ordered queue reads its topic.
  */
-import { crc32c } from '../../base/crc32c.ts'
-import { RecentMap } from '../../base/recent-map.ts'
-import { retryHeaderName } from '../../protocol/core/record/retry-headers.ts'
-import { type Lifecycle } from '../../runtime/lifecycle.ts'
-import { type ClusterView } from '../cluster/cluster-view.ts'
-import { SluiceError, sluiceErrorOf } from '../errors.ts'
-import { type FullProducerOptions } from '../records.ts'
-import { type Delivery, isAwaited } from './deliveries.ts'
-import { copyOf } from './encode-record.ts'
+import { crc32c } from '../../../../base/crc32c.ts'
+import { RecentMap } from '../../../../base/recent-map.ts'
+import { retryHeaderName } from '../../../../protocol/core/record/retry-headers.ts'
+import { type Lifecycle } from '../../../../runtime/lifecycle.ts'
+import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
+import { SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
+import { type FullProducerOptions } from '../../../../client/records.ts'
+import { type Delivery, isAwaited } from '../../../../client/producer/deliveries.ts'
+import { copyOf } from '../../../../client/producer/encode-record.ts'
 import { OrderLookups } from './order-lookups.ts'
-import { type RoutedRecord } from '../../features/queues/client/schedules/scheduled-router.ts'
+import { type RoutedRecord, type Sequencer } from '../../../../client/producer/scheduler.ts'
 
 export interface SequencerDeps {
   readonly cluster: ClusterView
@@ -58,7 +58,7 @@ const recentKeysMax = 1000
 /** Records of one key that are due within this time of each other can swap places. */
 const ambiguousMs = 1000
 
-export class KeySequencer {
+export class KeySequencer implements Sequencer {
   readonly #deps: SequencerDeps
   readonly #sequences = new Map<string, Sequence>()
   /** The sequences that do not wait for an outcome. */
@@ -80,7 +80,6 @@ export class KeySequencer {
     this.#lookups = new OrderLookups({ ...deps, timeoutMs: deps.options.deliveryTimeoutMs })
   }
 
-  /** While false, only scheduled records need to go through `accept`. */
   get isActive(): boolean {
     return this.#sequences.size > 0
   }
@@ -126,27 +125,23 @@ export class KeySequencer {
     return true
   }
 
-  /** Appends the held records whose turn has come. Returns whether there were any. */
   advance(): boolean {
     const countBefore = this.#held.size
     for (const sequence of this.#ready) if (this.#advance(sequence)) this.#ready.delete(sequence)
     return this.#held.size < countBefore
   }
 
-  /** Returns a function that reports whether the records that are held now have been appended, or have failed. */
   snapshot(): () => boolean {
     const last = this.#acceptedCount
     return () => (this.#held.values().next().value?.number ?? Infinity) > last
   }
 
-  /** Returns and clears the first failure of a record that has no promise. */
   takeUnawaitedFailure(): SluiceError | undefined {
     const failure = this.#unawaitedFailure
     this.#unawaitedFailure = undefined
     return failure
   }
 
-  /** Fails all held records. */
   end(error: SluiceError): void {
     for (const record of this.#held) this.#fail(record, error)
     for (const { steps } of this.#sequences.values()) steps.length = 0

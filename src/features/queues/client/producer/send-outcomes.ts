@@ -3,19 +3,15 @@
  * so this checks with that partition's leader whether it was a duplicate, and where it was delivered. Concurrent sends share
  * one request for each topic and partition of `__scheduled`.
  */
-import { type Offset, type PartitionIndex } from '../../base/id.ts'
-import {
-  scheduledCountMax,
-  scheduleIdOf,
-  type ScheduledOutcome,
-} from '../../features/queues/core/api/scheduled.ts'
-import { type Lifecycle } from '../../runtime/lifecycle.ts'
-import { type Notifier } from '../../runtime/notifier.ts'
-import { ScheduledClient } from '../../features/queues/client/schedules/scheduled-admin.ts'
-import { type ClusterView } from '../cluster/cluster-view.ts'
-import { SluiceError, sluiceErrorOf } from '../errors.ts'
-import { type Delivery } from './deliveries.ts'
-import { withJobId } from './send-result.ts'
+import { type Offset, type PartitionIndex } from '../../../../base/id.ts'
+import { scheduledCountMax, scheduleIdOf, type ScheduledOutcome } from '../../core/api/scheduled.ts'
+import { type Lifecycle } from '../../../../runtime/lifecycle.ts'
+import { type Notifier } from '../../../../runtime/notifier.ts'
+import { ScheduledClient } from '../schedules/scheduled-admin.ts'
+import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
+import { SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
+import { type Delivery } from '../../../../client/producer/deliveries.ts'
+import { withJobId } from '../../../../client/producer/send-result.ts'
 
 /** A record that `__scheduled` has acknowledged. */
 export interface StoredSend {

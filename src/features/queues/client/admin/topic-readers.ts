@@ -2,20 +2,19 @@
  * Finds what would receive a record that is written to a topic: groups of every type, its Iceberg table and PostgreSQL
  * sinks. A consumer without a group leaves no trace in the cluster, so it is not found.
  */
-import { lenientTextOf } from '../../base/bytes.ts'
-import { type TopicId } from '../../base/id.ts'
-import { type ListedGroup } from '../../protocol/core/api/consumer-groups.ts'
-import { clusterName } from '../../protocol/core/security/acl.ts'
-import { tableModeKey } from '../../features/tables/settings.ts'
-import { connectorOfTopic } from '../../cluster/ownership/core/names.ts'
-import { mapBounded } from '../../runtime/semaphore.ts'
-import { CoordinatorClient } from '../cluster/coordinator-client.ts'
-import { isAuthorizationError } from '../cluster/permissions.ts'
-import { requestAllBrokers } from '../cluster/request-all-brokers.ts'
-import { requestAnyBroker } from '../cluster/request-any-broker.ts'
-import { errorOfRejection, SluiceError } from '../errors.ts'
-import { topicsById } from '../group/topics-by-id.ts'
-import { readConfigs } from '../../features/queues/client/admin/queue-limit-configs.ts'
+import { lenientTextOf } from '../../../../base/bytes.ts'
+import { type TopicId } from '../../../../base/id.ts'
+import { type ListedGroup } from '../../../../protocol/core/api/consumer-groups.ts'
+import { clusterName } from '../../../../protocol/core/security/acl.ts'
+import { connectorOfTopic, tableModeKey } from '../../../../cluster/ownership/core/names.ts'
+import { mapBounded } from '../../../../runtime/semaphore.ts'
+import { CoordinatorClient } from '../../../../client/cluster/coordinator-client.ts'
+import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'
+import { requestAllBrokers } from '../../../../client/cluster/request-all-brokers.ts'
+import { requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
+import { errorOfRejection, SluiceError } from '../../../../client/errors.ts'
+import { topicsById } from '../../../../client/group/topics-by-id.ts'
+import { readConfigs } from './queue-limit-configs.ts'
 import { readTopic, type TopicReadDeps } from './read-topic.ts'
 
 /** A group or a sink, by the name that its dead-letter records carry, or the table of the topic with that name. */

@@ -3,15 +3,14 @@
  * meanwhile is serialized immediately with `noId`, since the caller may modify its value, and waits in its topic's
  * queue. The ID is filled in before the key is hashed to a partition.
  */
-import { setInt32 } from '../../../base/big-endian.ts'
-import { type Serde } from '../../../base/serde.ts'
-import { type RecordInput } from '../../../client/core/partition-queue.ts'
-import { type Lifecycle } from '../../../runtime/lifecycle.ts'
-import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
-import { type SluiceError, sluiceErrorOf } from '../../../client/errors.ts'
-import { type TopicHandle } from '../../../client/topic-handle.ts'
-import { type WaitingCall } from '../../../client/producer/waiting-calls.ts'
-import { schemaCacheOf } from './schema-cache.ts'
+import { setInt32 } from '../../base/big-endian.ts'
+import { type Serde } from '../../base/serde.ts'
+import { type RecordInput } from '../core/partition-queue.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type SluiceError, sluiceErrorOf } from '../errors.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+import { type WaitingCall } from './waiting-calls.ts'
 import {
   boundSerde,
   hasSchemas,
@@ -19,7 +18,7 @@ import {
   noId,
   type SchemaBinding,
   bindingOf,
-} from './schema-serde.ts'
+} from '../schema-binding.ts'
 
 type Side = 'key' | 'value'
 
@@ -84,18 +83,17 @@ export class ProducerSchemas {
     const { lifecycle, timeoutMs, onKnown } = this.#deps
     const { name } = topic
     const pendingIds: PendingIds = {}
-    const known = schemaCacheOf(this.#cluster)
     const bind = (side: Side): Serde<unknown> =>
       boundSerde(topic[side], (binding) =>
-        binding.bound(() => pendingIds[side] ?? noId, [known], side === 'value'),
+        binding.boundTo(this.#cluster, () => pendingIds[side] ?? noId, side === 'value'),
       )
     const bound = { name, key: bind('key'), value: bind('value') }
     const waiting = { ...bound, pendingIds }
     byName.set(name, waiting)
     lifecycle.spawn('schema-ids', async (signal) => {
       const deadline = { atMs: this.#cluster.ports.clock.nowMs() + timeoutMs, signal }
-      const idOf = async (binding: SchemaBinding<unknown>, side: Side): Promise<number> =>
-        known.idOf(binding.codec, {
+      const idOf = async (binding: SchemaBinding, side: Side): Promise<number> =>
+        binding.idIn(this.#cluster, {
           subject: binding.subjectFor(name, side),
           registers: binding.registers,
           deadline,
