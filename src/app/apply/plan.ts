@@ -13,7 +13,6 @@ import { type Acl, aclKey, formatAcl, requestOperations } from '../../protocol/c
 import { Scope } from './scope.ts'
 import { type ConfigSpec, labelOf, sectionOf, type Spec, formatVersionMax } from './spec.ts'
 import { type Line, lineError } from './yaml-tree.ts'
-import { topicsKeptBySuffix } from './suffix-rule.ts'
 import { protectionKey } from '../../config/deletion-protection.ts'
 import { featureSettingRules } from '../../features/settings.ts'
 
@@ -286,4 +285,20 @@ export function lockoutsOf(
       found.add(`You (${caller.principal}) lose ${lost.join(', ')} on ${type} ${name}.`)
   }
   return [...found]
+}
+
+const suffixPattern =
+  /\..+\.retry$|\.settled$|-(changelog|repartition|subscription-(registration|response)-topic)$/
+
+/**
+ * The names that releases up to 0.3.3 took for a feature's topics, and neither exported nor pruned. A file of
+ * `formatVersion` 1 may omit such a topic without meaning to delete it. This rule is frozen: `cluster/ownership/core` has today's.
+ */
+function topicsKeptBySuffix(topics: readonly { readonly name: string }[]): readonly string[] {
+  const names = new Set(topics.map(({ name }) => name))
+  return [...names].filter((name) => {
+    const join = /^(.+)-(subscriptions|answers)$/.exec(name)?.[1]
+    if (join === undefined) return suffixPattern.test(name)
+    return names.has(`${join}-subscriptions`) && names.has(`${join}-answers`)
+  })
 }

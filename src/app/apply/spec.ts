@@ -47,7 +47,7 @@ export interface Spec {
   readonly formatVersion: number
 }
 
-/** Version 1, the default, may come from an export that omitted topics by their suffix. See `suffix-rule.ts`. */
+/** Version 1, the default, may come from an export that omitted topics by their suffix. See `plan.ts`. */
 export const formatVersionMax = 2
 
 export const sectionOf = {

@@ -23,9 +23,9 @@ import { StartFailure } from '../../node/start-failure.ts'
 import { repeated } from '../../base/repeated.ts'
 import { noBreakSpaceHint } from '../../base/no-break-space.ts'
 import { decodeText, notText } from '../../host/system/text-file.ts'
-import { advertisedListenerWarnings } from './advertised-listeners.ts'
 import { clientVariables } from './client-variables.ts'
-import { applyKafkaDefaults } from './kafka-defaults.ts'
+import { isWildcardHost, listenerNameOf, parseListener } from '../../base/listener-name.ts'
+import { validateProtocolMap } from '../../config/security-protocol.ts'
 
 export interface ConfigInput {
   /** Paths of `.properties`, `.yaml` or `.yml` files. A later file overrides an earlier one. */
@@ -222,4 +222,83 @@ function checkPatternEscapes(text: string, path: string): void {
 
 function invalid(message: string): StartFailure {
   return new StartFailure('INVALID_CONFIG', message)
+}
+
+// @warning advice: Clients may be unable to use an address of `advertised.listeners`.
+/**
+ * Warns about `advertised.listeners` entries that clients cannot use, the most common configuration mistake. The node
+ * still starts, because clients on the same host may be able to reach it.
+ */
+export function advertisedListenerWarnings(
+  settings: Pick<Settings, 'listeners' | 'advertised.listeners'>,
+): readonly string[] {
+  const names = settings.listeners.map(listenerNameOf)
+  return settings['advertised.listeners'].flatMap((advertised) => {
+    const { listener: name = '', host } = parseListener(advertised) ?? {}
+    if (host === undefined) return []
+    if (!names.includes(name))
+      return `advertised.listeners has an address for ${name}, which is not among listeners (${names.join(', ')}): it is ignored.`
+    if (isWildcardHost(host))
+      return `advertised.listeners contains ${advertised}, which is not a routable address: specify one at which clients can reach this node.`
+    return []
+  })
+}
+
+// Derives settings the way Kafka does, so that a Kafka server.properties works: the inter-broker listener and the
+// controller's advertised address. It also validates `listener.security.protocol.map`.
+
+interface Parsed {
+  readonly settings: Settings
+  readonly sourced: readonly SourcedSetting[]
+}
+
+type Changes = Partial<Pick<Settings, 'inter.broker.listener.name' | 'advertised.listeners'>>
+
+/** Returns the settings with the derived values, or a one-sentence error. */
+function applyKafkaDefaults(
+  { settings, sourced }: Parsed,
+  layers: readonly SettingLayer[],
+): ({ readonly ok: true } & Parsed) | { readonly ok: false; readonly message: string } {
+  const rawOf = (key: string): string =>
+    layers.find(({ values }) => values[key] !== undefined)?.values[key] ?? ''
+  const names = settings.listeners.map(listenerNameOf)
+  const problem = validateProtocolMap(settings, names)
+  if (problem !== undefined) return { ok: false, message: `${problem}.` }
+  const changes: Changes = {
+    ...brokerListener({ settings, sourced }, names),
+    ...controllerAddress(settings, rawOf('controller.quorum.voters')),
+  }
+  const isChanged = (key: string): key is keyof Changes => Object.hasOwn(changes, key)
+  return {
+    ok: true,
+    settings: { ...settings, ...changes },
+    sourced: sourced.map((one) => {
+      const value = isChanged(one.key) ? changes[one.key] : undefined
+      return value === undefined ? one : { ...one, value }
+    }),
+  }
+}
+
+/** If no inter-broker listener is set and no listener has the default name, uses the first non-controller listener. */
+function brokerListener({ settings, sourced }: Parsed, names: readonly string[]): Changes {
+  const key = 'inter.broker.listener.name'
+  const isDefault = sourced.some((one) => one.key === key && one.source === 'default')
+  if (!isDefault || names.includes(settings[key])) return {}
+  const first = names.find((name) => !settings['controller.listener.names'].includes(name))
+  return first === undefined ? {} : { [key]: first }
+}
+
+/** If the controller listener has no advertised address, uses this node's entry in `controller.quorum.voters`. */
+function controllerAddress(settings: Settings, voters: string): Changes {
+  const own = voters
+    .split(',')
+    .map((voter) => voter.trim())
+    .find((voter) => voter.startsWith(`${settings['node.id']}@`))
+  const advertised = settings['advertised.listeners']
+  const name = settings['controller.listener.names'].find((one) =>
+    settings.listeners.some((listener) => listenerNameOf(listener) === one),
+  )
+  if (own === undefined || name === undefined) return {}
+  if (advertised.some((listener) => listenerNameOf(listener) === name)) return {}
+  return { 'advertised.listeners': [...advertised, `${name}://${own.slice(own.indexOf('@') + 1)}`] }
 }

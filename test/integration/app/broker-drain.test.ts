@@ -1,7 +1,7 @@
 /** Tests the loop of `sluice broker drain` against a cluster that changes while it runs. */
 import { expect, test } from 'vitest'
 import { drainBroker } from '../../../src/app/cli/commands/cluster/broker-drain.ts'
-import { changeReplicationFactor } from '../../../src/app/cli/commands/data/topic-replicas.ts'
+import { changeReplicationFactor } from '../../../src/app/cli/commands/data/topic.ts'
 import { type Shell } from '../../../src/app/cli/shell.ts'
 import { type Client } from '../../../src/app/sdk/index.ts'
 import { TestCluster } from '../../../src/testkit/index.ts'

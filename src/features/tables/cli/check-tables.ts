@@ -9,7 +9,7 @@ import { type Diagnosis } from '../../../app/cli/cli-feature.ts'
 const shownTablesMax = 20
 
 /** It reads the warehouse, so the console's overview, which polls, leaves it to the Tables page. */
-export async function checkTables(admin: Admin, timeoutMs: number): Promise<readonly Finding[]> {
+async function checkTables(admin: Admin, timeoutMs: number): Promise<readonly Finding[]> {
   try {
     const tables = await admin.tables.list({ timeoutMs })
     const moreCount = tables.length - shownTablesMax

@@ -3,7 +3,7 @@
  * returns a shorter list without an error to other users.
  */
 import { expect, test } from 'vitest'
-import { promotionLines } from '../../../../src/features/mirrors/cli/mirror-report.ts'
+import { promotionLines } from '../../../../src/features/mirrors/cli/mirror.ts'
 import { withKafkaSource } from './mirror-fixture.ts'
 
 test.each([

@@ -3,7 +3,7 @@
  * the difference.
  */
 import { expect, test } from 'vitest'
-import { promotionLines } from '../../../../src/features/mirrors/cli/mirror-report.ts'
+import { promotionLines } from '../../../../src/features/mirrors/cli/mirror.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { type Acl } from '../../../../src/protocol/core/security/acl.ts'
 import { type SimTopic } from '../../../sim/scenarios/mirror/kafka-handlers.ts'

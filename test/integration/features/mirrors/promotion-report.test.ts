@@ -1,6 +1,6 @@
 /** Tests the report of differences that a promotion returns. */
 import { expect, test } from 'vitest'
-import { promotionLines } from '../../../../src/features/mirrors/cli/mirror-report.ts'
+import { promotionLines } from '../../../../src/features/mirrors/cli/mirror.ts'
 import { withKafkaSource } from './mirror-fixture.ts'
 
 test('a promotion without differences reports that nothing was left behind, and omits resolved problems', async () => {

@@ -1,6 +1,6 @@
 /** Tests the promotion of mirror topics: producer state, open transactions, committed offsets and forced promotions. */
 import { expect, test } from 'vitest'
-import { promotionLines } from '../../../../src/features/mirrors/cli/mirror-report.ts'
+import { promotionLines } from '../../../../src/features/mirrors/cli/mirror.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { type CommitOffsetsRequest } from '../../../../src/protocol/core/api/group-offsets.ts'

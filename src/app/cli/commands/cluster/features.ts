@@ -5,15 +5,11 @@ import { SluiceError } from '../../../../client/errors.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
-import {
-  brokersBehind,
-  highestOf,
-  type FeatureLevels,
-  levelsByBroker,
-  newestOf,
-} from './feature-levels.ts'
 import { Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { type FeatureDescription } from '../../../../protocol/core/api/features.ts'
+import { requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
+import { type Client } from '../../../sdk/client.ts'
 
 const help = `
 After you upgrade all nodes, new features stay off until you raise their levels. A node that does not support
@@ -124,4 +120,55 @@ function levelsOf(words: readonly string[]): Readonly<Record<string, number>> {
 function printLevels(shell: Shell, levels: Readonly<Record<string, number>>): void {
   const named = Object.entries(levels).map(([name, level]) => `${name} is at level ${level}`)
   shell.printResult(levels, `${named.join(', ')}.`)
+}
+
+// Finds the target levels of `sluice features upgrade`. Every broker is queried, because a broker that still runs an
+// older version does not know that a newer level exists.
+
+/** Levels by feature name. */
+export type FeatureLevels = Readonly<Record<string, number>>
+
+/** The highest levels that each broker supports, by broker ID. Brokers that do not respond are omitted. */
+async function levelsByBroker(
+  client: Client,
+  timeoutMs: number,
+): Promise<ReadonlyMap<number, FeatureLevels>> {
+  const { brokers } = await client.admin.describeCluster()
+  const view = client.connection()
+  const deadline = { atMs: view.ports.clock.nowMs() + timeoutMs }
+  const live = brokers.filter(({ isFenced }) => !isFenced)
+  const responses = live.map(async ({ id: to }) => {
+    try {
+      const { features } = await requestAnyBroker(view, 'describe-features', {}, { to, deadline })
+      return [[to, newestOf(features)] as const]
+    } catch (cause) {
+      if (!(cause instanceof SluiceError)) throw cause
+      return []
+    }
+  })
+  return new Map((await Promise.all(responses)).flat())
+}
+
+function newestOf(features: readonly FeatureDescription[]): FeatureLevels {
+  return Object.fromEntries(features.map(({ name, newest }) => [name, newest]))
+}
+
+function highestOf(all: readonly FeatureLevels[]): FeatureLevels {
+  const highest: Record<string, number> = {}
+  for (const [name, level] of all.flatMap((levels) => Object.entries(levels)))
+    highest[name] = Math.max(level, highest[name] ?? level)
+  return highest
+}
+
+/** One phrase for each broker that does not support `target`: `broker 3 supports metadata.version 9 at most`. */
+function brokersBehind(
+  byBroker: ReadonlyMap<number, FeatureLevels>,
+  target: FeatureLevels,
+): readonly string[] {
+  return [...byBroker].flatMap(([id, supported]) => {
+    const lower = Object.entries(target)
+      .filter(([name, level]) => (supported[name] ?? 1) < level)
+      .map(([name]) => `${name} ${supported[name] ?? 1}`)
+    return lower.length === 0 ? [] : `broker ${id} supports ${lower.join(' and ')} at most`
+  })
 }

@@ -12,6 +12,7 @@ import {
   gatherBrokerHealth,
   noteOfflineReplicas,
   withClientWarnIfStale,
+  noteBlockingBrokers,
 } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
@@ -23,8 +24,10 @@ import { parsePosition } from '../../../operations/positions.ts'
 import { DeletionGuard, type GuardOptions, yesOption } from '../../deletion-guard.ts'
 import { RecordCounter } from '../../../operations/record-loss.ts'
 import { counted } from '../../../../base/counted.ts'
-import { changeReplicationFactor } from './topic-replicas.ts'
 import { cliFeatures } from '../../../../features/cli.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { planFactor } from '../cluster/reassign-plan.ts'
+import { startPlannedReassignments, waitForReassignments } from '../cluster/reassign.ts'
 
 /** Maximum number of topics that are described concurrently. */
 const concurrencyMax = 16
@@ -387,4 +390,25 @@ async function removeLostRecords(
   })
   const names = options.partition === undefined ? name : `${name}-${options.partition}`
   shell.printResult({ name, partitions: deleted }, `${names} has no known lost records left.`)
+}
+
+// `sluice topic alter --replication-factor`: reassigns each partition of a topic to more or fewer replicas.
+
+/** Resolves once every partition has that many replicas. An interrupted change continues in the background. */
+export async function changeReplicationFactor(
+  shell: Shell,
+  client: Client,
+  { topic, factor }: { readonly topic: string; readonly factor: number },
+): Promise<void> {
+  const cluster = await client.admin.describeCluster({ topics: 'all' })
+  const moves = planFactor(cluster, topic, factor)
+  const [rejected] = await startPlannedReassignments(client, moves)
+  if (rejected !== undefined) throw new CommandError('FAILED', rejected.message)
+  noteBlockingBrokers(shell, cluster, moves)
+  const partitions = cluster.topics.find(({ name }) => name === topic)?.partitions ?? []
+  await waitForReassignments(
+    shell,
+    client,
+    partitions.map(({ partition }) => ({ topic, partition })),
+  )
 }
