@@ -233,7 +233,7 @@ export const testedClients: readonly (readonly [string, string, string])[] = [
   ['franz-go', '1.22.6', '`npm run interop`'],
   [
     'Schema registry clients: confluent-kafka (Python), @confluentinc/schemaregistry, @kafkajs/confluent-schema-registry',
-    '2.16.2, 1.10.1, 4.1.0',
+    '2.17.0, 1.10.1, 4.1.0',
     '`npm run interop`',
   ],
   ['Flink, with exactly-once', '2.2.1', '`npm run interop -- apps`'],

@@ -16,8 +16,8 @@ export async function installed(name: string, ...args: readonly string[]): Promi
 
 export async function confluentPython(): Promise<string> {
   return installed(
-    'confluent-kafka-2.16.2',
-    'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2',
+    'confluent-kafka-2.17.0',
+    'confluent-kafka[avro,json,protobuf,schemaregistry]==2.17.0',
   )
 }
 
