@@ -54,9 +54,9 @@ export class SchemaCache implements KnownSchemas {
   /** Fetches a schema unless it is cached. Rejects if the registry does not respond. */
   async load(id: number, deadline: Deadline): Promise<void> {
     if (!this.needsLookup(id)) return
-    const pending = this.#pending.getOrInsertComputed(id, () =>
-      this.#fetch(id, deadline).finally(() => this.#pending.delete(id)),
-    )
+    const pending =
+      this.#pending.get(id) ?? this.#fetch(id, deadline).finally(() => this.#pending.delete(id))
+    this.#pending.set(id, pending)
     await pending
   }
 

@@ -160,7 +160,12 @@ export class DirectoryIncarnation {
   async groupCommitFor(mode: FlushMode): Promise<GroupCommit> {
     const open = this.#commits.get(mode)
     if (open !== undefined) return open
-    return this.#openingCommits.getOrInsertComputed(mode, () => this.#openCommit(mode))
+    let opening = this.#openingCommits.get(mode)
+    if (opening === undefined) {
+      opening = this.#openCommit(mode)
+      this.#openingCommits.set(mode, opening)
+    }
+    return opening
   }
 
   /** Returns all logs that are not dropped. */
@@ -182,9 +187,14 @@ export class DirectoryIncarnation {
       existing.state.applyPolicy(options.policy)
       return existing
     }
-    return this.#creating.getOrInsertComputed(name, () =>
-      guard.run(async () => this.#create(options)).finally(() => this.#creating.delete(name)),
-    )
+    let creating = this.#creating.get(name)
+    if (creating === undefined) {
+      creating = guard
+        .run(async () => this.#create(options))
+        .finally(() => this.#creating.delete(name))
+      this.#creating.set(name, creating)
+    }
+    return creating
   }
 
   /** Drops a log. The drop is durable when this resolves, and the files are deleted in the background. */
