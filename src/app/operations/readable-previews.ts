@@ -2,7 +2,8 @@
 import { StepBudget } from '../../base/step-budget.ts'
 import { schemaIdAt } from '../../protocol/core/record/schema-id.ts'
 import { type Client } from '../sdk/client.ts'
-import { type ReadableValue } from '../../features/schemas/admin/readable-records.ts'
+import { type ReadableValue } from './record-schemas.ts'
+import { recordSchemas } from '../../features/admin.ts'
 
 /** A listed record. The decoded fields are present if a registered schema decodes the complete key or value. */
 export interface RecordPreview {
@@ -25,9 +26,9 @@ export async function withReadableFields<R extends RecordPreview>(
 ): Promise<readonly (R & RecordPreview)[]> {
   const hasId = (bytes: Uint8Array | undefined): boolean =>
     bytes !== undefined && schemaIdAt(bytes) !== undefined
-  if (!records.some(({ key, value }) => hasId(key) || hasId(value))) return records
-  const { ReadableRecords } = await import('../../features/schemas/admin/readable-records.ts')
-  const readable = new ReadableRecords(client, { logicalTypes })
+  if (recordSchemas === undefined || !records.some(({ key, value }) => hasId(key) || hasId(value)))
+    return records
+  const readable = await recordSchemas.converterOf(client, { logicalTypes })
   // A truncated Protobuf message may decode without an error, but without its last fields.
   const read = async (bytes: Uint8Array | undefined, isComplete: boolean) =>
     isComplete ? readable.read(bytes, new StepBudget(valueCountMax)) : undefined

@@ -12,7 +12,7 @@ import { requireTopic } from './topic-rules.ts'
 import { escapeControlBytes } from '../terminal-escape.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { parsePosition } from '../../operations/positions.ts'
-import { type SchemaLinesDeps } from '../../../features/schemas/cli/schema-lines.ts'
+import { type SchemaLinesDeps } from './schema-lines.ts'
 
 /** The options of `sluice consume --group`. `until` and `partition` are listed only so that they can be rejected. */
 export interface MemberOptions extends CsvOptions {

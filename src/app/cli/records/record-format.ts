@@ -9,10 +9,8 @@ import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
 import { unescaped } from '../shell.ts'
 import { checkFormatOptions, type CsvOptions, rowFormats } from './rows/row-options.ts'
 import { csvPrinter, type OutputPrinter, printJsonLine } from './rows/row-output.ts'
-import {
-  type SchemaLines,
-  type SchemaLinesDeps,
-} from '../../../features/schemas/cli/schema-lines.ts'
+import { SchemaLines, type SchemaLinesDeps } from './schema-lines.ts'
+import { recordSchemas } from '../../../features/admin.ts'
 
 /** Formats one record, without a line ending. */
 type RecordPrinter = (record: PrintableRecord) => Uint8Array
@@ -58,9 +56,9 @@ export async function schemaLines(
   format: string,
   deps: SchemaLinesDeps,
 ): Promise<SchemaLines | undefined> {
-  if (!formatsWithSchemas.includes(format)) return undefined
-  const { SchemaLines: Lines } = await import('../../../features/schemas/cli/schema-lines.ts')
-  return new Lines(format === 'csv' ? { ...deps, logicalTypes: true } : deps)
+  if (recordSchemas === undefined || !formatsWithSchemas.includes(format)) return undefined
+  const logicalTypes = format === 'csv' || deps.logicalTypes
+  return new SchemaLines(deps, await recordSchemas.converterOf(deps.client, { logicalTypes }))
 }
 
 const fields: Readonly<Record<string, RecordPrinter>> = {

@@ -18,7 +18,7 @@ import { unescaped } from '../shell.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { checkFormatOptions, rowFormats, type RowInputOptions } from './rows/row-options.ts'
 import type { RowInput } from './rows/row-input.ts'
-import { type SchemaLines } from '../../../features/schemas/cli/schema-lines.ts'
+import { type SchemaLines } from './schema-lines.ts'
 
 /** The options that control how input is converted into records. */
 export interface RecordOptions extends RowInputOptions {

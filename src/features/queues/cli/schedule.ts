@@ -6,7 +6,6 @@ import { SluiceError } from '../../../client/errors.ts'
 import { parseKeyValue } from '../../../app/config/read-config.ts'
 import { CommandError } from '../../../app/operations/failure.ts'
 import { parseInteger } from '../../../app/operations/integers.ts'
-import { latestSchemaId } from '../../schemas/admin/latest-schema.ts'
 import {
   ownerWarnings,
   readableSchedules,
@@ -23,6 +22,7 @@ import { withClientWarnIfStale } from '../../../app/cli/unavailable-nodes.ts'
 import { withTopicAdmin } from './dlq.ts'
 import { type ScheduleInput } from '../client/schedules/schedule-admin.ts'
 import { parseTime } from '../../../app/operations/times.ts'
+import { recordSchemas } from '../../admin.ts'
 
 interface SetOptions extends LimitOptions {
   readonly cron?: string
@@ -234,14 +234,14 @@ async function encodeField(
   }
   const schemaId =
     given === undefined
-      ? await latestSchemaId(client, topic, side)
+      ? await recordSchemas?.latestId(client, topic, side)
       : parseInteger(given, { what: `--${side}-schema-id`, max: 0x7fffffff })
   if (schemaId === undefined) {
     if (message === undefined) return json
     throw new CommandError('USAGE', `${topic} has no ${side} schema: add --${side}-schema-id.`)
   }
-  const { ReadableRecords } = await import('../../schemas/admin/readable-records.ts')
-  const records = new ReadableRecords(client, { logicalTypes: options.logicalTypes })
+  const records = await recordSchemas?.converterOf(client, { logicalTypes: options.logicalTypes })
+  if (records === undefined) throw new CommandError('USAGE', 'This build has no schemas.')
   try {
     return await records.write({ schemaId, json, ...(message !== undefined && { message }) }, side)
   } catch (cause) {

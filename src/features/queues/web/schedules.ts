@@ -11,7 +11,6 @@ import {
   recordOfJson,
   type RecordToSend,
 } from '../../../app/operations/json-record.ts'
-import { latestSchemaId } from '../../schemas/admin/latest-schema.ts'
 import {
   ownerWarnings,
   readableSchedules,
@@ -28,6 +27,7 @@ import {
   withoutResult,
 } from '../../../app/web/api/handlers.ts'
 import { encodeFields } from '../../../app/web/api/produce.ts'
+import { recordSchemas } from '../../admin.ts'
 
 type NewSchedule = EndpointRequest<'PUT /topics/{topic}/schedules'>
 
@@ -171,7 +171,7 @@ async function recordOf(
   const record = { ...input }
   for (const side of ['key', 'value'] as const) {
     if (typeof input[side] !== 'string' || input[`${side}SchemaId`] !== undefined) continue
-    const schemaId = await latestSchemaId(access.client(), topic, side)
+    const schemaId = await recordSchemas?.latestId(access.client(), topic, side)
     if (schemaId !== undefined) record[`${side}SchemaId`] = schemaId
   }
   const { key, value, headers, headerOrder, logicalTypes = false } = input

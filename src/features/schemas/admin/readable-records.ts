@@ -6,17 +6,7 @@ import { recordJson, type RecordJson, type RecordJsonOptions } from '../host/rec
 import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../../../client/errors.ts'
 import { schemaCacheOf } from '../client/schema-cache.ts'
-
-/** A key or value as JSON. */
-export interface ReadableValue {
-  readonly schemaId: number
-  /** Single-line JSON. Longs keep all their digits, which `JSON.parse` would round. */
-  readonly json: string
-  /** The Protobuf message name. Absent for the first message of the file. */
-  readonly message?: string
-  /** Set if the bytes of an Avro decimal look like a number, which `write` would otherwise reject. */
-  readonly rawDecimals?: boolean
-}
+import { type ReadableValue, type RecordConverter } from '../../../app/operations/record-schemas.ts'
 
 const lookupTimeoutMs = 5000
 /**
@@ -25,7 +15,7 @@ const lookupTimeoutMs = 5000
  */
 const missCountMax = 20
 
-export class ReadableRecords {
+export class ReadableRecords implements RecordConverter {
   readonly #cluster: ClusterView
   readonly #options: RecordJsonOptions
   /** The converter for each schema ID, or the reason why there is none. */
@@ -39,17 +29,14 @@ export class ReadableRecords {
     this.#cluster = client.connection()
   }
 
-  /** The error of a failed registry lookup. Once it is set, no further lookups are made. */
   get failure(): SluiceError | undefined {
     return this.#failure
   }
 
-  /** Why the first key or value with the ID of a registered schema could not be decoded. */
   get firstProblem(): string | undefined {
     return this.#firstProblem
   }
 
-  /** Returns undefined if no registered schema can decode the bytes, or if decoding exceeds `effort`. Never rejects. */
   async read(
     bytes: Uint8Array | undefined,
     effort?: StepBudget,
@@ -63,12 +50,10 @@ export class ReadableRecords {
     return this.readCached(bytes, effort)
   }
 
-  /** Whether `read` would query the registry. */
   needsLookup(bytes: Uint8Array | undefined): boolean {
     return this.#uncachedId(bytes) !== undefined
   }
 
-  /** Like `read`, but uses only cached schemas. */
   readCached(bytes: Uint8Array | undefined, effort?: StepBudget): ReadableValue | undefined {
     const schemaId = bytes && schemaIdAt(bytes)
     if (bytes === undefined || schemaId === undefined) return undefined
@@ -83,7 +68,6 @@ export class ReadableRecords {
     }
   }
 
-  /** Serializes a value. Rejects with `INVALID_RECORD`, which names the invalid field, or with the registry's error. */
   async write(
     { schemaId, json, message, rawDecimals }: ReadableValue,
     side: 'key' | 'value' = 'value',

@@ -6,7 +6,7 @@ import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { StepBudget } from '../../../base/step-budget.ts'
 import { type JsonBytes, type RecordView } from '../../../protocol/http/core/views.ts'
 import { sleep } from '../../../runtime/sleep.ts'
-import { type ReadableValue } from '../admin/readable-records.ts'
+import { type ReadableValue } from '../../../app/operations/record-schemas.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
 import {
   decodedCharactersMax,

@@ -11,7 +11,7 @@ import { schemaHeaderBytes, schemaIdAt } from '../../../protocol/core/record/sch
 import { interpretedValidator } from '../host/json-interpreter.ts'
 import { recordJson, type RecordJson } from '../host/record-json.ts'
 import { type WriterSchema } from '../ports/schema-codec.ts'
-import { type ReadableValue } from '../admin/readable-records.ts'
+import { type ReadableValue } from '../../../app/operations/record-schemas.ts'
 import { decodedValueCountMax } from '../../../app/web/records/shown-record.ts'
 
 export interface ThreadSchemas {

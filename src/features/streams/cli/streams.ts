@@ -16,12 +16,12 @@ import { withClientWarnIfStale } from '../../../app/cli/unavailable-nodes.ts'
 import { withClient } from '../../../app/cli/connect.ts'
 import { CommandError, describeFailure } from '../../../app/operations/failure.ts'
 import { Shell } from '../../../app/cli/shell.ts'
-import { topicOfSubject } from '../../schemas/core/api/schemas.ts'
 import { tasksTopic } from '../../../cluster/ownership/core/names.ts'
 import { resetTargetOf } from '../../../app/operations/positions.ts'
 import { DeletionGuard, type GuardOptions, yesOption } from '../../../app/cli/deletion-guard.ts'
 import { requireUnprotected } from '../../../app/operations/deletion.ts'
 import { describeDiscards, describeWatermark } from '../admin/streams-status.ts'
+import { recordSchemas } from '../../admin.ts'
 
 const help = `
 Examples:
@@ -240,19 +240,11 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
  * them.
  */
 async function resetSubjects(
-  { admin }: Client,
+  client: Client,
   topics: readonly string[],
   dryRun: boolean,
 ): Promise<readonly string[]> {
-  const all = await admin.schemas.list().catch((cause: unknown) => {
-    if (describeFailure(cause).code === 'SCHEMA_REGISTRY_OFF') return []
-    throw cause
-  })
-  const subjects = all
-    .map(({ subject }) => subject)
-    .filter((subject) => topics.includes(topicOfSubject(subject) ?? ''))
-  if (!dryRun) for (const subject of subjects) await admin.schemas.delete(subject)
-  return subjects
+  return (await recordSchemas?.deleteSubjects(client, topics, dryRun)) ?? []
 }
 
 function requireStopped(id: string, { members }: GroupDetail): void {

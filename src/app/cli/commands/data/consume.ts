@@ -21,7 +21,7 @@ import { type OutputPrinter } from '../../records/rows/row-output.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { escapeControlBytes } from '../../terminal-escape.ts'
-import { type SchemaLines } from '../../../../features/schemas/cli/schema-lines.ts'
+import { type SchemaLines } from '../../records/schema-lines.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { cliFeatures } from '../../../../features/cli.ts'
 

@@ -12,10 +12,7 @@ import { SchemaError } from '../../../../base/step-budget.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { parseTime } from '../../../operations/times.ts'
 import { type RowInputOptions } from './row-options.ts'
-
-export const cellTypes = ['string', 'integer', 'number', 'boolean', 'json'] as const
-/** A schema also has `text`, which its encoder parses, such as a date, and `any`, which is JSON or else a string. */
-export type CellType = (typeof cellTypes)[number] | 'text' | 'any'
+import { type CellType } from '../../../operations/record-schemas.ts'
 
 const unitScales = { s: -3, ms: 0, us: 3, ns: 6 }
 /** In milliseconds, these are the years 1973 to 2286. A recent time in another unit is outside them. */

@@ -19,20 +19,13 @@ import { parseInteger } from '../../../operations/integers.ts'
 import { type RecordToSend, whyNotJson } from '../../../operations/json-record.ts'
 import { unescaped } from '../../shell.ts'
 import { lineBatches } from '../record-lines.ts'
-import { type SchemaLinesDeps } from '../../../../features/schemas/cli/schema-lines.ts'
+import { type SchemaLinesDeps } from '../schema-lines.ts'
 import { csvError, type CsvSettings, notUtf8 } from './csv-layout.ts'
 import { type Cells, type NamedRow, openCsv } from './csv-reader.ts'
-import {
-  type CellType,
-  cellTypes,
-  fieldOf,
-  invalidRow,
-  plainTextOf,
-  timestampOf,
-  typedCell,
-} from './row-fields.ts'
+import { fieldOf, invalidRow, plainTextOf, timestampOf, typedCell } from './row-fields.ts'
 import { columnsOf, delimiterOf, type RowInputOptions } from './row-options.ts'
-import { type RowSchema, rowSchemaOf } from '../../../../features/schemas/cli/row-schema.ts'
+import { type RowSchema, type CellType, cellTypes } from '../../../operations/record-schemas.ts'
+import { recordSchemas } from '../../../../features/admin.ts'
 
 interface LineRecord {
   readonly line: number
@@ -88,10 +81,10 @@ export class RowInput {
       const deadline = { atMs: cluster.ports.clock.nowMs() + lookupTimeoutMs }
       this.#sortsKeys = (await existingTopic(cluster, deps.topic, deadline))?.sortsJsonKeys === true
     }
-    if (schemas === false) return
-    this.#valueSchema = await rowSchemaOf({ ...deps, logicalTypes }, 'value')
+    if (schemas === false || recordSchemas === undefined) return
+    this.#valueSchema = await recordSchemas.rowSchemaOf({ ...deps, logicalTypes }, 'value')
     if (keyField !== undefined)
-      this.#keySchema = await rowSchemaOf({ ...deps, logicalTypes }, 'key')
+      this.#keySchema = await recordSchemas.rowSchemaOf({ ...deps, logicalTypes }, 'key')
   }
 
   /** Takes one file in UTF-8, and yields the records of each chunk. Read them before the next chunk. */

@@ -3,7 +3,7 @@ import { isObject, type Json, type JsonObject, printJson } from '../../../../bas
 import { quoted } from '../../../../base/step-budget.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { jsonBytes, jsonHeaders, type PrintableRecord } from '../../../operations/json-record.ts'
-import { type SchemaLines } from '../../../../features/schemas/cli/schema-lines.ts'
+import { type SchemaLines } from '../schema-lines.ts'
 import { escapeFormula } from './csv-formulas.ts'
 import { fieldOf, jsonOrUndefined, plainTextOf } from './row-fields.ts'
 import { columnsOf, type CsvOptions, delimiterOf } from './row-options.ts'

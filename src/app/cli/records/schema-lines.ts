@@ -14,24 +14,20 @@ import {
   printJson,
 } from '../../../base/json-value.ts'
 import { SluiceError, sluiceErrorOf } from '../../../client/errors.ts'
-import { type Client } from '../../../app/sdk/client.ts'
-import { ReadableRecords, type ReadableValue } from '../admin/readable-records.ts'
 import {
-  type EncodedFields,
-  jsonOf,
-  type PrintableRecord,
-} from '../../../app/operations/json-record.ts'
-import { latestSchemaId } from '../admin/latest-schema.ts'
-import { type Shell } from '../../../app/cli/shell.ts'
+  type ReadableValue,
+  type RecordConverter,
+  type Side,
+  type TopicSchemas,
+} from '../../operations/record-schemas.ts'
+import { type EncodedFields, jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
+import { type Shell } from '../shell.ts'
+import { recordSchemas } from '../../../features/admin.ts'
 
-export interface SchemaLinesDeps {
-  readonly client: Client
+export interface SchemaLinesDeps extends TopicSchemas {
   readonly shell: Pick<Shell, 'note'>
-  readonly topic: string
-  readonly logicalTypes?: boolean | undefined
 }
 
-type Side = 'key' | 'value'
 type Sides = Pick<PrintableRecord, Side>
 
 const sides = ['key', 'value'] as const
@@ -40,13 +36,13 @@ const schemaHintPattern = /SchemaId"|"(key|value)"\s*:\s*(?![\s"n]|\{\s*"base64"
 
 export class SchemaLines {
   readonly #deps: SchemaLinesDeps
-  readonly #records: ReadableRecords
-  readonly #latest = new Map<Side, Promise<number | undefined>>()
+  readonly #records: RecordConverter
+  readonly #latest = new Map<Side, Promise<number | undefined> | undefined>()
   #hasNotedProblem = false
 
-  constructor(deps: SchemaLinesDeps) {
+  constructor(deps: SchemaLinesDeps, records: RecordConverter) {
     this.#deps = deps
-    this.#records = new ReadableRecords(deps.client, { logicalTypes: deps.logicalTypes })
+    this.#records = records
   }
 
   /** Whether `loadSchemas` must be called before `print`. */
@@ -149,7 +145,7 @@ export class SchemaLines {
     if (isBytes) return undefined
     // If the topic has no schema, the line is rejected like any other invalid line.
     const latest =
-      this.#latest.get(side) ?? latestSchemaId(this.#deps.client, this.#deps.topic, side)
+      this.#latest.get(side) ?? recordSchemas?.latestId(this.#deps.client, this.#deps.topic, side)
     this.#latest.set(side, latest)
     return latest
   }

@@ -8,20 +8,13 @@ import { protobufRows } from '../host/protobuf-rows.ts'
 import { recordJson } from '../host/record-json.ts'
 import { schemaCacheOf } from '../client/schema-cache.ts'
 import { CommandError } from '../../../app/operations/failure.ts'
-import { latestSchemaId } from '../admin/latest-schema.ts'
-import { type SchemaLinesDeps } from './schema-lines.ts'
-import { type CellType, fieldOf, invalidRow } from '../../../app/cli/records/rows/row-fields.ts'
-
-export interface RowSchema {
-  /** By top-level field. A schema without fields has the one entry `value`. */
-  readonly types: ReadonlyMap<string, CellType>
-  /** JSON Schema's optional properties are absent rather than null. */
-  readonly omitsNulls: boolean
-  /** The top-level fields that can be null or absent. */
-  readonly nullable: ReadonlySet<string>
-  /** Throws `INVALID_RECORD`. */
-  readonly encode: (json: Json) => Uint8Array
-}
+import { latestSchemaId } from './subjects.ts'
+import {
+  type CellType,
+  type RowSchema,
+  type TopicSchemas,
+} from '../../../app/operations/record-schemas.ts'
+import { SluiceError } from '../../../client/errors.ts'
 
 const formats = { AVRO: avroRows, JSON: jsonRows, PROTOBUF: protobufRows }
 const lookupTimeoutMs = 30_000
@@ -29,7 +22,7 @@ const lookupTimeoutMs = 30_000
 const firstMessage = new Uint8Array(schemaHeaderBytes + 1)
 
 export async function rowSchemaOf(
-  { client, topic, logicalTypes }: Omit<SchemaLinesDeps, 'shell'>,
+  { client, topic, logicalTypes }: TopicSchemas,
   side: 'key' | 'value',
 ): Promise<RowSchema | undefined> {
   const schemaId = await latestSchemaId(client, topic, side)
@@ -57,7 +50,7 @@ export async function rowSchemaOf(
         return converter.write(printJson(json), undefined, false, side === 'key')
       } catch (cause) {
         const why = cause instanceof Error ? cause.message : String(cause)
-        throw invalidRow(`it does not match the schema ${schemaId}: ${why}`)
+        throw new SluiceError('INVALID_RECORD', `it does not match the schema ${schemaId}: ${why}`)
       }
     },
   }
@@ -65,12 +58,12 @@ export async function rowSchemaOf(
 
 /** Avro's unions with null, and JSON Schema's optional properties. */
 function nullableFieldsOf(schema: Json): readonly string[] {
-  const properties = fieldOf(schema, 'properties')
-  const required = itemsOf(fieldOf(schema, 'required'))
+  const properties = propertyOf(schema, 'properties')
+  const required = itemsOf(propertyOf(schema, 'required'))
   if (isObject(properties)) return [...properties.keys()].filter((name) => !required.includes(name))
-  return itemsOf(fieldOf(schema, 'fields'))
-    .filter((field) => itemsOf(fieldOf(field, 'type')).includes('null'))
-    .map((field) => fieldOf(field, 'name'))
+  return itemsOf(propertyOf(schema, 'fields'))
+    .filter((field) => itemsOf(propertyOf(field, 'type')).includes('null'))
+    .map((field) => propertyOf(field, 'name'))
     .filter((name) => typeof name === 'string')
 }
 
@@ -80,4 +73,8 @@ function cellTypeOf(type: SourceType): CellType {
   if (type.kind === 'int' || type.kind === 'long') return 'integer'
   if (type.kind === 'boolean') return 'boolean'
   return type.kind === 'string' || type.kind === 'binary' ? 'string' : 'number'
+}
+
+function propertyOf(json: Json, name: string): Json | undefined {
+  return isObject(json) ? json.get(name) : undefined
 }
