@@ -1,10 +1,11 @@
-/** `npm run fix`: regenerates the gRPC types and the reference pages, applies lint fixes and formats the tree. */
+/** `npm run fix`: regenerates the .proto files, the gRPC types and the reference pages, applies lint fixes and formats the tree. */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 
 const root = new URL('..', import.meta.url).pathname
 const lintFix = ['node_modules/oxlint/bin/oxlint', '--fix', '-c']
 const commands = [
+  ['scripts/generate-protos.ts'],
   ['scripts/generate-grpc-types.ts'],
   ['scripts/docs.ts'],
   [...lintFix, 'scripts/lint/oxlint.json', 'src', 'scripts'],

@@ -27,9 +27,18 @@ import { defineOperation } from './operation.ts'
 export const partitionAlteration = shape({
   topicId,
   partition,
+  /** The caller's leader epoch. */
   leaderEpoch: epoch,
+  /** The caller's partition epoch. A mismatch is rejected. */
   partitionEpoch,
-  newIsr: list(shape({ brokerId: nodeId, brokerEpoch })),
+  /** The proposed ISR. */
+  newIsr: list(
+    shape({
+      brokerId: nodeId,
+      /** The broker epoch in the replica's fetch requests. */
+      brokerEpoch,
+    }),
+  ),
   /**
    * The leader resigns because its log has failed or cannot be repaired, or because no follower can fetch from it. The
    * controller elects another leader, or the same one at a higher epoch, and removes it from the ISR if another replica
@@ -52,7 +61,12 @@ export const alterPartition = defineOperation({
   service: 'Controller',
   handledBy: 'active-controller',
   /** Changes for several partitions with the same leader. */
-  request: shape({ brokerId: nodeId, brokerEpoch, partitions: list(partitionAlteration) }),
+  request: shape({
+    /** Node ID of the leader. */
+    brokerId: nodeId,
+    brokerEpoch,
+    partitions: list(partitionAlteration),
+  }),
   /**
    * The new partition states, in request order. The leader applies them only when they appear in the committed metadata
    * image.
@@ -63,6 +77,7 @@ export const alterPartition = defineOperation({
         topicId,
         partition,
         error: optional(error),
+        /** Node ID of the leader. Absent if there is none. */
         leader: optional(nodeId),
         leaderEpoch: epoch,
         isr: list(nodeId),

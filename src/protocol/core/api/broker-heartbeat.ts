@@ -51,12 +51,15 @@ const leaderlessLog = shape({
   /** The broker cannot open the log. */
   isOffline: optional(trueOrAbsent),
   startOffset: optional(offset),
+  /** First offset of `lastEpoch`. */
   lastEpochStartOffset: optional(offset),
   /** The epoch before `lastEpoch` in the log. */
   previousEpoch: optional(epoch),
   /** The end of the records that the replica knows to be committed, and the epoch of the last one. */
   committedOffset: optional(offset),
+  /** Leader epoch of the last of those records. */
   committedEpoch: optional(epoch),
+  /** Why the log may lack records that it acknowledged. Absent if it has all of them. */
   doubt: optional(logDoubt),
   /** The log is compacted and still catching up, so an unclean election would reset it. */
   isPartial: optional(trueOrAbsent),
@@ -80,7 +83,9 @@ export const brokerHeartbeat = defineOperation({
     brokerEpoch,
     /** The offset up to which the broker has applied the metadata log. */
     metadataOffset: offset,
+    /** The broker wants to become or remain fenced. */
     wantsFence: flag,
+    /** The broker requests a controlled shutdown, which moves its partition leaderships away. */
     wantsShutdown: flag,
     /** Maximum time that the controller may delay the response if nothing changes. With 0, it responds immediately. */
     waitMsMax: count,
@@ -91,7 +96,10 @@ export const brokerHeartbeat = defineOperation({
     /** Replicas that are in a different directory than the metadata records. */
     movedReplicas: list(movedReplica),
     /** Replicas of partitions without a leader. */
-    leaderless: shape({ logs: list(leaderlessLog) }),
+    leaderless: shape({
+      /** If there are too many for one heartbeat, successive heartbeats rotate through them. */
+      logs: list(leaderlessLog),
+    }),
     /** The brokers that this one has not reached since they registered. Absent if it does not check. */
     unreached: optional(brokerList),
     /** The log of one of its ELR members is in doubt, so an election must wait for that log's report. */
@@ -99,6 +107,7 @@ export const brokerHeartbeat = defineOperation({
   }),
   /** The broker's current state according to the controller. */
   response: shape({
+    /** The broker has applied the metadata log up to its own registration. */
     isCaughtUp: flag,
     isFenced: flag,
     /** The broker no longer leads any partition and may shut down. */

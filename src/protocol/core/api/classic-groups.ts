@@ -22,7 +22,11 @@ import { protocolCountMax } from './entry-limits.ts'
 import { reject } from './error-code.ts'
 
 /** An assignment strategy that a member supports, with the member's metadata for that strategy. */
-export const classicProtocol = shape({ name: text, metadata: bytes })
+export const classicProtocol = shape({
+  name: text,
+  /** Protocol metadata for the other members. Opaque to the coordinator. */
+  metadata: bytes,
+})
 export type ClassicProtocol = Value<typeof classicProtocol>
 
 export const joinGroup = defineOperation({
@@ -33,8 +37,11 @@ export const joinGroup = defineOperation({
     groupId: text,
     /** Empty on the first join. The coordinator then generates an ID. */
     memberId: text,
+    /** Makes the member static. */
     instanceId: optional(text),
+    /** Time without a heartbeat after which the member is removed. */
     sessionTimeoutMs: integer,
+    /** Maximum time that the member may take to rejoin. */
     rebalanceTimeoutMs: integer,
     /** The kind of client, such as `consumer` or `connect`. */
     protocolType: text,
@@ -57,12 +64,22 @@ export const joinGroup = defineOperation({
     memberId: text,
     generation: integer,
     protocolType: text,
+    /** The strategy that was chosen. */
     protocol: text,
+    /** Member ID of the group leader, which computes the assignment. */
     leaderId: text,
     /** The leader must skip the assignment, because it is a static member that has rejoined (KIP-814). */
     isAssignmentSkipped: flag,
     /** All members in the leader's response, and empty in the followers' responses. */
-    members: list(shape({ memberId: text, instanceId: optional(text), metadata: bytes })),
+    members: list(
+      shape({
+        memberId: text,
+        /** Set for a static member. */
+        instanceId: optional(text),
+        /** The member's protocol metadata. */
+        metadata: bytes,
+      }),
+    ),
   }),
   permission: readGroup,
   limit: ({ protocols }) =>
@@ -84,15 +101,31 @@ export const syncGroup = defineOperation({
   request: shape({
     groupId: text,
     memberId: text,
+    /** Set for a static member. */
     instanceId: optional(text),
+    /** The generation that the member joined. */
     generation: integer,
     /** Validated against the group if present. */
     protocolType: optional(text),
+    /** Checked when present. */
     protocol: optional(text),
-    assignments: list(shape({ memberId: text, assignment: bytes })),
+    /** The assignments of all members. Sent only by the leader. */
+    assignments: list(
+      shape({
+        memberId: text,
+        /** The assignment. Opaque to the coordinator. */
+        assignment: bytes,
+      }),
+    ),
   }),
   /** The requesting member's assignment. */
-  response: shape({ protocolType: text, protocol: text, assignment: bytes }),
+  response: shape({
+    protocolType: text,
+    /** The strategy that was chosen. */
+    protocol: text,
+    /** The assignment. Opaque to the coordinator. */
+    assignment: bytes,
+  }),
   permission: readGroup,
   audit: notAudited,
 })
@@ -106,6 +139,7 @@ export const heartbeat = defineOperation({
   request: shape({
     groupId: text,
     memberId: text,
+    /** Set for a static member. */
     instanceId: optional(text),
     generation: integer,
   }),
@@ -122,11 +156,27 @@ export const leaveGroup = defineOperation({
   /** Removes members immediately. A static member may be identified by its instance ID alone. */
   request: shape({
     groupId: text,
-    members: list(shape({ memberId: text, instanceId: optional(text), reason: optional(text) })),
+    members: list(
+      shape({
+        memberId: text,
+        /** Set for a static member. */
+        instanceId: optional(text),
+        reason: optional(text),
+      }),
+    ),
   }),
   /** In request order. */
   response: shape({
-    members: list(shape({ memberId: text, instanceId: optional(text), error: optional(error) })),
+    members: list(
+      shape({
+        /** The member ID from the request. */
+        memberId: text,
+        /** The instance ID from the request. */
+        instanceId: optional(text),
+        /** Absent if the member was removed. */
+        error: optional(error),
+      }),
+    ),
   }),
   permission: readGroup,
   // An operator removes a static member by its instance ID, without a member ID.

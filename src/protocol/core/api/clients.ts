@@ -48,6 +48,7 @@ export const describeClients = defineOperation({
   isRead: true,
   request: shape({}),
   response: shape({
+    /** The busiest clients, in no particular order. */
     clients: list(clientLoad),
     /** Connections that arrived beyond a connection limit in the last 30 s. */
     rejectedCount: count,

@@ -5,6 +5,7 @@ import { flag, integer, list, nodeId, optional, shape, type Value } from './shap
 export const clockReport = shape({
   /** The node whose host this replica runs on (`broker.host.id`). The processes of one host count as one clock. */
   machine: nodeId,
+  /** The host's time, in ms since the Unix epoch. */
   hostMs: integer,
   /** The cluster time, if the replica knows it. */
   agreedMs: optional(integer),
@@ -13,11 +14,19 @@ export const clockReport = shape({
 })
 
 const clockVerdict = shape({
-  /** The cluster time. Without agreement, the latest time that may be right. */
+  /** The cluster time, in ms since the Unix epoch. Without agreement, the latest time that may be right. */
   timeMs: integer,
+  /** False if no majority of the clocks agrees. */
   isAgreed: flag,
   /** The hosts whose clocks are too far from `timeMs`. Without agreement, all hosts. */
-  skews: list(shape({ machine: nodeId, aheadMs: integer })),
+  skews: list(
+    shape({
+      /** The node that runs on the host. */
+      machine: nodeId,
+      /** Negative if the clock is behind. */
+      aheadMs: integer,
+    }),
+  ),
 })
 export type ClockVerdict = Value<typeof clockVerdict>
 

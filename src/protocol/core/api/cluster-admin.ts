@@ -31,10 +31,16 @@ import { type RequestOperation, clusterName } from '../security/acl.ts'
 /** A topic to create. Omitted counts use the cluster's defaults. `assignments` cannot be combined with either count. */
 export const newTopic = shape({
   name: text,
+  /** Absent: num.partitions. */
   partitionCount: optional(count),
+  /** Absent: default.replication.factor. */
   replicationFactor: optional(count),
-  /** The replicas of each partition, by partition index. The first replica is the preferred leader. */
+  /**
+   * The replicas of each partition, by partition index. The first replica is the preferred leader. Cannot be
+   * combined with either count. Absent: the controller places them.
+   */
   assignments: nonEmptyList(list(nodeId)),
+  /** Settings of the topic, by key. */
   configs: dictionary(text),
 })
 export type NewTopic = Value<typeof newTopic>
@@ -52,6 +58,7 @@ export const createTopics = defineOperation({
   isIdempotent: true,
   /** Each topic is created atomically. */
   request: shape({
+    /** Each topic is created atomically. */
     topics: list(newTopic),
     /** Validates the request without applying it. */
     validateOnly: flag,
@@ -65,8 +72,11 @@ export const createTopics = defineOperation({
       shape({
         name: text,
         error: optional(error),
+        /** The topic ID. Absent with an error. */
         topicId: optional(topicId),
+        /** The partition count. Absent with an error. */
         partitionCount: optional(count),
+        /** The replication factor. Absent with an error. */
         replicationFactor: optional(count),
       }),
     ),
@@ -98,7 +108,7 @@ export const deleteTopics = defineOperation({
   /** Deletes topics by name. */
   request: shape({
     names: list(text),
-    /** A topic that is listed here is deleted only if it has this ID, so that a recreated topic is spared. */
+    /** A topic that is listed here is deleted only if it has this ID. Otherwise its error is UNKNOWN_TOPIC_ID. */
     expectedIds: nonEmptyList(shape({ name: text, topicId })),
     pausesAfterwards,
   }),
@@ -137,8 +147,15 @@ export const createPartitions = defineOperation({
   /** Raises a topic's partition count to `partitionCount`. */
   request: shape({
     topics: list(
-      shape({ name: text, partitionCount: count, assignments: nonEmptyList(list(nodeId)) }),
+      shape({
+        name: text,
+        /** The new total partition count. */
+        partitionCount: count,
+        /** The replicas of each new partition. Absent: the controller places them. */
+        assignments: nonEmptyList(list(nodeId)),
+      }),
     ),
+    /** Validates the request without applying it. */
     validateOnly: flag,
     /** Adds partitions although that separates keys from their records, state or jobs. */
     force: optional(trueOrAbsent),
@@ -195,14 +212,19 @@ export const alterConfigs = defineOperation({
   isIdempotent: true,
   /** Sets each key to `value`, or deletes it if `value` is absent. The changes to one resource are atomic. */
   request: shape({
+    /** Each resource is changed atomically. */
     resources: list(
       shape({
         resource: configResource,
         changes: list(
           shape({
             key: text,
+            /** The new value. Absent: restores the default. */
             value: optional(text),
-            /** The items that `value` adds to a list. If the resource sets the key, they are added to its latest value instead. */
+            /**
+             * The comma-separated items that `value` adds to a list. If the resource sets the key, they are added to its
+             * latest value instead, so that concurrent changes are kept.
+             */
             append: optional(text),
             /** Like `append`, for the items that `value` removes. */
             subtract: optional(text),
@@ -212,6 +234,7 @@ export const alterConfigs = defineOperation({
         ),
       }),
     ),
+    /** Validates the request without applying it. */
     validateOnly: flag,
   }),
   /** In request order. */
@@ -261,8 +284,11 @@ const configSource = enumOf([
 export const configEntry = shape({
   key: text,
   value: text,
+  /** Where the value comes from. */
   source: configSource,
+  /** The setting cannot be changed while the node is running. */
   isReadOnly: flag,
+  /** A description of the setting. */
   doc: text,
   /** All values that are set for the key, the effective one first. Returned only to Kafka clients. */
   synonyms: kafkaOnly(list(shape({ key: text, value: text, source: configSource }))),
@@ -286,7 +312,12 @@ export const describeConfigs = defineOperation({
   /** In request order. */
   response: shape({
     resources: list(
-      shape({ resource: configResource, error: optional(error), entries: list(configEntry) }),
+      shape({
+        resource: configResource,
+        error: optional(error),
+        /** All settings of the resource. */
+        entries: list(configEntry),
+      }),
     ),
   }),
   permission: (access, request) => {
@@ -323,6 +354,7 @@ export const electLeaders = defineOperation({
   isIdempotent: true,
   /** Transfers leadership to the preferred replica. Applies to all partitions if `partitions` is absent. */
   request: shape({
+    /** The partitions to select. Absent: all partitions. */
     partitions: optional(list(shape({ topic: text, partition }))),
     /**
      * For a leaderless partition, elects the live replica with the most complete log. Committed records may be lost.
@@ -334,7 +366,16 @@ export const electLeaders = defineOperation({
     replica: optional(nodeId),
   }),
   /** The partitions that were requested or whose leader changed. */
-  response: shape({ partitions: list(shape({ topic: text, partition, error: optional(error) })) }),
+  response: shape({
+    partitions: list(
+      shape({
+        topic: text,
+        partition,
+        /** Absent if the preferred replica is now the leader. */
+        error: optional(error),
+      }),
+    ),
+  }),
   permission: altersCluster,
   audit: ({ request: { isUnclean }, response }) =>
     response.partitions.some(({ error }) => error === undefined)

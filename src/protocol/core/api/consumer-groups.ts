@@ -48,15 +48,19 @@ export const findCoordinator = defineOperation({
   isRead: true,
   /** Looks up the coordinators of groups or transactional IDs. Any broker can respond. */
   request: shape({
+    /** The kind of `keys`. */
     type: enumOf(['group', 'transaction']),
+    /** Groups, or transactional IDs. */
     keys: list(text),
     /** If the coordinators' topic does not exist, reports that the keys are not found instead of creating it. */
     createsNothing: optional(trueOrAbsent),
   }),
   /** In request order. */
   response: shape({
+    /** One entry per key. */
     coordinators: list(
       shape({
+        /** The group or transactional ID. */
         key: text,
         error: optional(error),
         /** The coordinator, whose endpoints are in the metadata. Absent on error. */
@@ -100,6 +104,7 @@ export const consumerGroupHeartbeat = defineOperation({
   /** Kafka's ConsumerGroupHeartbeat. */
   request: shape({
     ...memberHeartbeat.fields,
+    /** The topics that the member subscribes to. */
     topicNames: optional(list(text)),
     /** Also subscribes to topics whose entire name matches this RE2 expression. '' means no pattern. */
     topicPattern: optional(text),
@@ -126,6 +131,7 @@ export const consumerGroupHeartbeat = defineOperation({
   /** The member's epoch, and its assignment if that has changed. */
   response: shape({
     memberId: text,
+    /** The member's epoch, for the next heartbeat and for commits. */
     memberEpoch: integer,
     /** Delay before the next heartbeat. It is 0 after a long poll. */
     heartbeatIntervalMs: count,
@@ -184,6 +190,7 @@ export type GroupState = Value<typeof groupState>
 
 export const listedGroup = shape({
   groupId: text,
+  /** The group's protocol. */
   type: groupType,
   state: groupState,
   /** `consumer`, `streams` or `share` for those groups, and '' for a group that only has committed offsets. */
@@ -197,7 +204,9 @@ export const listGroups = defineOperation({
   isRead: true,
   /** Lists the groups of this coordinator. An absent filter matches every group. */
   request: shape({
+    /** Lists only groups in these states. Absent: any state. */
     states: nonEmptyList(groupState),
+    /** Lists only groups of these types. Absent: any type. */
     types: nonEmptyList(groupType),
     /** Includes share groups. Older clients cannot decode a response that contains one. */
     knowsShareGroups: optional(trueOrAbsent),
@@ -244,7 +253,9 @@ export const describedMember = shape({
   memberEpoch: integer,
   /** The member joined with the classic protocol. */
   isClassic: flag,
+  /** The topics that the member subscribes to. */
   topicNames: list(text),
+  /** The pattern of additional topics that the member subscribes to. */
   topicPattern: optional(text),
   assignment: list(topicPartitionList),
   /** The assignment together with the partitions that the member has yet to revoke, if there are any. */
@@ -252,7 +263,14 @@ export const describedMember = shape({
   /** The partitions that the member will own once the group is stable. Equal to `assignment` in a classic group. */
   target: list(topicPartitionList),
   /** The opaque metadata and assignment. Present only for members that use the classic protocol. */
-  classic: optional(shape({ metadata: bytes, assignment: bytes })),
+  classic: optional(
+    shape({
+      /** The member's protocol metadata. */
+      metadata: bytes,
+      /** The member's assignment, as the leader wrote it. */
+      assignment: bytes,
+    }),
+  ),
   /** The member's process and tasks. Present only in streams groups. */
   streams: optional(describedStreamsMember),
 })

@@ -39,19 +39,20 @@ export const deleteRecords = defineOperation({
   service: 'Log',
   handledBy: 'partition-leader',
   request: shape({
+    /** How much to delete, by partition. */
     partitions: list(
       shape({
         topicId,
         partition,
         before: deletionBound,
         /**
-         * Deletes only the corrupt ranges of a compacted log that no replica can supply. `before` must be 0, so that
-         * a broker of 0.5.0 deletes nothing.
+         * Deletes only the corrupt ranges of a compacted log that no replica can supply. The offset to delete before
+         * must be 0, so that a broker of 0.5.0 deletes nothing.
          */
         onlyLost: optional(trueOrAbsent),
       }),
     ),
-    /** Maximum time to wait for the replicas that are eligible to lead. */
+    /** Maximum time to wait for the replicas that are eligible to lead, in ms. */
     waitMsMax: count,
   }),
   /** One result per partition, in request order. */

@@ -104,6 +104,7 @@ export const probePaddingBytesMax = 256 * 1024
 const replicationProgress = shape({
   topicId,
   partition,
+  /** The leader's log start offset. */
   logStartOffset: offset,
   /** No committed record is at this offset or above. */
   committedOffset: offset,
@@ -118,22 +119,33 @@ export const probeBroker = defineOperation({
   isRead: true,
   stream: 'also',
   request: shape({
-    /** The sender. */
+    /** Node ID of the sender. */
     brokerId: nodeId,
-    /** The size of the response's padding, up to `probePaddingBytesMax`. */
+    /** The size of the response's padding. At most 256 KiB are sent. */
     paddingBytes: count,
     /** Deleted topics. The receiver accepts no records for them until it has applied this metadata offset. */
-    deletion: optional(shape({ topics: list(text), offset })),
+    deletion: optional(
+      shape({
+        /** Their names. */
+        topics: list(text),
+        /** The receiver accepts no records for them until it has applied this metadata offset. */
+        offset,
+      }),
+    ),
     /** The partitions whose progress the sender wants to know. */
     partitions: nonEmptyList(shape({ topicId, partition })),
   }),
   /** A broker whose metadata directory has hung or is full learns these facts only from its peers. */
   response: shape({
+    /** The offset of its metadata image. */
     metadataOffset: offset,
     /** The sender is demoted or fenced. */
     isReplaced: flag,
+    /** The quorum epoch. */
     controllerEpoch: epoch,
+    /** The quorum leader, if it is known. */
     controller: optional(endpoint),
+    /** Zeros. */
     padding: bytes,
     /** Of the requested partitions that the receiver leads. */
     progress: nonEmptyList(replicationProgress),
@@ -155,11 +167,21 @@ const linkSample = shape({
 export type LinkSample = Value<typeof linkSample>
 
 /** The slowest call on any of the node's directories, including calls in flight. */
-const diskSample = shape({ directory: text, latencyMs: count })
+const diskSample = shape({
+  /** Path of the directory. */
+  directory: text,
+  /** Duration of the call so far, in ms. */
+  latencyMs: count,
+})
 export type DiskSample = Value<typeof diskSample>
 
 /** A time on the monotonic clock of the controller that is active in this quorum epoch. */
-const controllerTime = shape({ epoch, ms: count })
+const controllerTime = shape({
+  /** The quorum epoch in which that controller is active. */
+  epoch,
+  /** The time, in ms. */
+  ms: count,
+})
 export type ControllerTime = Value<typeof controllerTime>
 
 export const reportHealth = defineOperation({
@@ -172,16 +194,30 @@ export const reportHealth = defineOperation({
     registrationEpoch: brokerEpoch,
     /** Absent if the disks were idle. */
     disk: optional(diskSample),
-    fullDirectory: optional(shape({ directory: text, freeBytes: count })),
-    /** The log directories that have space and respond. None does without the metadata directory. */
+    /** Absent if every directory has space. */
+    fullDirectory: optional(
+      shape({
+        /** Path of the directory. */
+        directory: text,
+        /** Free space of its disk. */
+        freeBytes: count,
+      }),
+    ),
+    /** The log directories that have space and respond. Empty if the metadata directory is full or hangs. */
     intactDirectoryIds: nonEmptyList(directoryId),
     /** The longest delay of a timer. */
     delayMs: count,
     /** The longest delay of a timer that the process's own work does not explain. */
     stallMs: count,
+    /** The links to the brokers that it probes. */
     links: list(linkSample),
     /** The partitions that would lose records with `acks` 0 or 1 in a leader change. If absent, any partition may. */
-    unreplicated: optional(shape({ partitions: list(shape({ topicId, partition })) })),
+    unreplicated: optional(
+      shape({
+        /** At most 1,000. */
+        partitions: list(shape({ topicId, partition })),
+      }),
+    ),
     /** The broker knows that it is demoted, and has prepared its partitions for a leader change. */
     isTransferring: flag,
     /** The report was sent at this time or later. It increases with each report. Absent until a controller has responded. */
@@ -195,6 +231,7 @@ export const reportHealth = defineOperation({
     wantsTransfers: flag,
     /** The cause of the demotion, which a broker with a hung metadata directory learns only from here. */
     cause: optional(text),
+    /** When the report arrived. */
     receivedAt: optional(controllerTime),
     /** Of all brokers that are demoted for a full or hung disk, so that leaders rank replicas as the controller does. */
     intactDirectoryIds: nonEmptyList(directoryId),
@@ -212,6 +249,7 @@ export const demoteBroker = defineOperation({
   isIdempotent: true,
   /** The first broker of a host stands for all of its brokers. */
   request: shape({
+    /** The broker's ID. The first broker of a host stands for all of its brokers. */
     brokerId: nodeId,
     /** False ends the demotion. */
     isDemoted: flag,

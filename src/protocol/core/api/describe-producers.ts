@@ -19,6 +19,7 @@ import { rejectRepeats, partitionKeyOf } from './entry-limits.ts'
 
 export const activeProducer = shape({
   producerId,
+  /** The epoch of the producer's last batch or marker. */
   producerEpoch,
   /** Sequence number of the producer's last record, if known. */
   lastSequence: optional(count),
@@ -35,6 +36,7 @@ export const describedProducers = shape({
   topicId,
   partition,
   error: optional(error),
+  /** All producers for which the partition has state. */
   producers: list(activeProducer),
 })
 export type DescribedProducers = Value<typeof describedProducers>
@@ -44,7 +46,10 @@ export const describeProducers = defineOperation({
   handledBy: 'partition-leader',
   isRead: true,
   /** The receiving broker must have a replica of each partition. */
-  request: shape({ partitions: list(shape({ topicId, partition })) }),
+  request: shape({
+    /** Partitions with a replica on this broker. */
+    partitions: list(shape({ topicId, partition })),
+  }),
   /** One result per partition, in request order. */
   response: shape({ partitions: list(describedProducers) }),
   permission: needsTopics<DescribedProducers>('read', (topicPartition, error) => ({

@@ -25,14 +25,26 @@ export const describeResources = defineOperation({
   viaBrokers: true,
   isRead: true,
   /** Each check compares a key with a user's credential. An empty key only obtains the salt. */
-  request: shape({ checks: list(shape({ name: text, mechanism, storedKey: copiedBytes })) }),
+  request: shape({
+    /** Credentials to compare. Requires Alter on the cluster. */
+    checks: list(
+      shape({
+        name: text,
+        mechanism,
+        /** Empty to obtain only the salt. */
+        storedKey: copiedBytes,
+      }),
+    ),
+  }),
   response: shape({
     topics: list(
       shape({
         name: text,
         id: topicId,
         partitionCount: count,
+        /** The target replica count of partition 0. */
         replicationFactor: count,
+        /** Whether it is a read-only mirror topic. */
         isMirror: flag,
       }),
     ),
@@ -40,16 +52,33 @@ export const describeResources = defineOperation({
     configs: list(shape({ resource: configResource, values: dictionary(text) })),
     /** The checks of credentials that exist. */
     credentials: list(
-      shape({ name: text, mechanism, salt: copiedBytes, iterations: count, matches: flag }),
+      shape({
+        name: text,
+        mechanism,
+        salt: copiedBytes,
+        /** The SCRAM iteration count. */
+        iterations: count,
+        /** Whether the key is the stored one. */
+        matches: flag,
+      }),
     ),
     /** The super users and the principal with which nodes authenticate. */
     reservedPrincipals: list(text),
     auditTopic: text,
+    /** Whether ACLs are enforced. */
     hasAuthorizer: flag,
+    /** allow.everyone.if.no.acl.found. */
     allowsIfNoAcl: flag,
+    /** delete.topic.enable. */
     canDeleteTopics: flag,
     /** Absent if ACLs do not restrict the caller. `host` is empty while no ACL names a host. */
-    caller: optional(shape({ principal: text, host: text })),
+    caller: optional(
+      shape({
+        principal: text,
+        /** Empty while no ACL names a host. */
+        host: text,
+      }),
+    ),
   }),
   // Checking a credential confirms a password, so it needs the permission that could also replace the password.
   permission: (access, request) => {

@@ -12,6 +12,7 @@ const explainedTypes = ['topic', 'broker', 'controller', 'group', 'transaction']
 
 /** One event in a resource's history. */
 export const pastEvent = shape({
+  /** The time of the event, in ms since the Unix epoch. */
   atMs: integer,
   /** What happened, without a final period. For example: `broker 3 leads orders-0 instead of broker 2`. */
   what: text,

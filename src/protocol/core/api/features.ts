@@ -18,8 +18,11 @@ import { rejectCount } from './entry-limits.ts'
 /** A feature's finalized level, and the range of levels that every broker supports. */
 export const featureDescription = shape({
   name: text,
+  /** The finalized level. */
   level: integer,
+  /** Lowest level that every broker supports. */
   min: integer,
+  /** Highest level that every broker supports. */
   max: integer,
   /** The highest level that the responding node supports. */
   newest: integer,
@@ -48,14 +51,17 @@ export const updateFeatures = defineOperation({
   isIdempotent: true,
   /** Sets feature levels atomically: if one update is rejected, none is applied. */
   request: shape({
+    /** The updates, at most one per feature. */
     updates: list(
       shape({
         name: text,
+        /** The feature's new level. */
         level: integer,
         /** Allows a downgrade, which is otherwise rejected. */
         mayLower: flag,
       }),
     ),
+    /** Validates the request without applying it. */
     validateOnly: flag,
   }),
   /** All features are now at the requested levels. */

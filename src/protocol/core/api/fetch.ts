@@ -47,7 +47,9 @@ export const partitionFetch = shape({
   isSuspect: optional(trueOrAbsent),
   /** The leader must serve this partition itself, because the consumer has just failed to read from a follower. */
   isLeaderOnly: optional(trueOrAbsent),
-  /** Filters the transactions that have been aborted so far, also with uncommitted isolation. */
+  /**
+   * Also with uncommitted isolation, return empty batches for the transactions that have been aborted so far.
+   */
   hidesAborted: optional(trueOrAbsent),
   /** The log start offset that the consumer knows, or -1. If it is outdated, the partition is reported without records. */
   knownStartOffset: kafkaOnly(integer),
@@ -60,16 +62,17 @@ export const partitionFetched = shape({
   partition,
   error: optional(error),
   highWatermark: offset,
+  /** The last stable offset: the limit for consumers of committed records. */
   lastStableOffset: offset,
   logStartOffset: offset,
-  /** The broker to fetch this partition from instead: a follower in the consumer's rack, or the leader again. */
+  /**
+   * The broker to fetch this partition from instead: a follower in the consumer's rack, or the leader again. If
+   * present, there are no records.
+   */
   preferredReadReplica: optional(nodeId),
   /** The aborted transactions among the records. Present only if the request sets `skipsAborted`. */
   aborted: kafkaOnly(list(shape({ producerId, first: offset }))),
-  /**
-   * Complete batches in offset order, as slices to be sent back to back. The first batch may start before the fetch
-   * offset.
-   */
+  /** Complete batches in offset order. The first may start before the fetch offset. */
   records,
 })
 export type PartitionFetched = Value<typeof partitionFetched>
@@ -82,7 +85,9 @@ export const fetch = defineOperation({
   carriesRecords: true,
   /** A long poll. The broker responds when `bytesMin` bytes are available, or after `waitMsMax`. */
   request: shape({
+    /** Maximum wait time, in ms. */
     waitMsMax: count,
+    /** Respond as soon as this many bytes are available. */
     bytesMin: count,
     /** Size limit for the entire response. The first batch may exceed it. */
     bytesMax: count,
@@ -94,15 +99,22 @@ export const fetch = defineOperation({
     skipsAborted: kafkaOnly(trueOrAbsent),
     /** A follower also reports partitions that have nothing new, because only a leader serves ListOffsets. */
     needsAllOffsets: kafkaOnly(trueOrAbsent),
+    /** The fetch position in each partition. */
     partitions: list(partitionFetch),
-    /** The consumer's rack. Without one, only leaders serve the fetch. */
+    /**
+     * The consumer's rack. The caller must then follow `preferredReadReplica`. Absent: only leaders serve the
+     * fetch.
+     */
     rack: optional(text),
   }),
   /**
    * Only partitions that have something new. A partition has no records if the response had already reached its size
    * limit.
    */
-  response: shape({ partitions: list(partitionFetched) }),
+  response: shape({
+    /** The partitions with changes. */
+    partitions: list(partitionFetched),
+  }),
   permission: needsTopics<PartitionFetched>('read', (topicPartition, error) => ({
     ...topicPartition,
     error,

@@ -43,6 +43,7 @@ export const groupMemberIdentity = shape({
   memberId: text,
   /** The member epoch, or the generation in a classic group. */
   memberEpoch: integer,
+  /** Set for a static member. */
   instanceId: optional(text),
 })
 export type GroupMemberIdentity = Value<typeof groupMemberIdentity>
@@ -65,6 +66,7 @@ export const commitOffsets = defineOperation({
   /** The coordinator responds once the offsets are durable. */
   request: shape({
     groupId: text,
+    /** Absent: allowed only while the group has no members. */
     member: optional(groupMemberIdentity),
     /** The offsets take effect when this transaction commits, and are discarded if it aborts. */
     transaction: optional(
@@ -78,7 +80,14 @@ export const commitOffsets = defineOperation({
     /** Never moves a committed offset backwards, so that a delayed request cannot rewind the group. */
     onlyForward: optional(trueOrAbsent),
     /** Set by a mirror. The commit is rejected unless `fence` is the last one that the coordinator issued for this source. */
-    mirror: optional(shape({ sourceId: text, fence: text })),
+    mirror: optional(
+      shape({
+        /** Cluster ID of the source. */
+        sourceId: text,
+        /** The token from the coordinator's last ReportMirror response. A commit with an older token is rejected. */
+        fence: text,
+      }),
+    ),
     /**
      * Sequence number of the member's commit. A non-transactional commit that arrives after a newer one is rejected,
      * because it would undo a seek or later progress.
@@ -96,8 +105,10 @@ export const commitOffsets = defineOperation({
         offset: optional(offset),
         /** What a Kafka client committed in place of an offset. It reads the value back. */
         negativeOffset: kafkaOnly(integer),
+        /** Leader epoch of the last record read. */
         leaderEpoch: optional(epoch),
         isFromStart: kafkaOnly(trueOrAbsent),
+        /** Arbitrary client metadata. */
         metadata: text,
       }),
     ),

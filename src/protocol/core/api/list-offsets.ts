@@ -46,9 +46,12 @@ export const listedOffset = shape({
   error: optional(error),
   /** Absent if no record is at or after the requested time, or no record has a timestamp. */
   offset: optional(offset),
-  /** Timestamp of the record at that offset. Present only for lookups by timestamp. */
+  /** For a timestamp query: the timestamp of the record at that offset, in ms since the Unix epoch. */
   timestampMs: optional(integer),
-  /** A time by which the records below the query's `datesBefore` were appended. Absent if it is unknown. */
+  /**
+   * A time by which the records below `datesBefore` were appended, in ms since the Unix epoch. Absent if it is
+   * unknown.
+   */
   appendedAtMs: optional(integer),
   /** The partition's current leader epoch. */
   leaderEpoch: epoch,
@@ -66,6 +69,7 @@ export const listOffsets = defineOperation({
   request: shape({
     /** With `committed`, `latest` is the last stable offset. By default it is the high watermark. */
     isolation: optional(isolation),
+    /** One query per partition. */
     partitions: list(
       shape({
         topicId,
@@ -73,7 +77,7 @@ export const listOffsets = defineOperation({
         question: offsetQuery,
         /** `earliest` means the local log start offset, excluding tiered storage (KIP-405). */
         isLocal: kafkaOnly(trueOrAbsent),
-        /** `at-time` means the first record that retention keeps if it deletes those from before that time. */
+        /** A lookup by time finds the first record that retention keeps if it deletes those from before that time. */
         isByAge: optional(trueOrAbsent),
         /** Requests `appendedAtMs` for the records below this offset. */
         datesBefore: optional(offset),

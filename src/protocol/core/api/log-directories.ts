@@ -43,12 +43,13 @@ export type DescribedLog = Value<typeof describedLog>
 export const scrubProgress = shape({
   /** Completed fraction of the current pass, from 0 to 1. */
   share: real,
-  /** When the current pass started. */
+  /** When the current pass started, in ms since the Unix epoch. */
   startedAtMs: integer,
   /** Corrupt ranges found in the current pass. */
   damagedCount: count,
   /** When the previous pass ended. Absent until a pass has completed. */
   lastEndedAtMs: optional(integer),
+  /** Corrupt ranges found in the previous round. */
   lastDamagedCount: count,
 })
 export type ScrubProgress = Value<typeof scrubProgress>
@@ -67,7 +68,7 @@ export const objectStoreState = shape({
   cacheBytes: count,
   /** Why object store operations are failing. Absent while they succeed. */
   problem: optional(text),
-  /** How long they have been failing. */
+  /** How long object store operations have been failing, in ms. */
   failingMs: optional(count),
   /** The topics in this directory that the problem affects. */
   affectedTopics: list(text),
@@ -82,10 +83,17 @@ export const describedLogDir = shape({
   /** Whether the directory works, and whether it is short of free space. */
   state: enumOf(['online', 'low', 'full', 'offline']),
   /** Disk space. Absent if the disk does not respond. */
-  disk: optional(shape({ freeBytes: count, totalBytes: count, reserveBytes: count })),
+  disk: optional(
+    shape({
+      freeBytes: count,
+      totalBytes: count,
+      /** Bytes reserved as free space. */
+      reserveBytes: count,
+    }),
+  ),
   /** The directory's logs. */
   logs: list(describedLog),
-  /** Absent if scrubbing is disabled or the directory is not open. */
+  /** Progress of the scrubber. Absent if there is none. */
   scrub: optional(scrubProgress),
   /** Absent if no object store is configured and no topic needs one. */
   objectStore: optional(objectStoreState),
@@ -97,7 +105,10 @@ export const describeLogDirs = defineOperation({
   handledBy: 'any-broker',
   isRead: true,
   /** Describes the receiving broker's directories. Includes all topics if `topics` is absent. */
-  request: shape({ topics: optional(list(text)) }),
+  request: shape({
+    /** The topics to describe. Absent: all topics. */
+    topics: optional(list(text)),
+  }),
   /** In the order of `log.dirs`, except that directories that could not be opened come last. */
   response: shape({ directories: list(describedLogDir) }),
   permission: describesCluster,
@@ -113,9 +124,28 @@ export const alterReplicaLogDirs = defineOperation({
    * Moves replicas to other directories of the receiving broker, by copying them in the background. Naming a replica's
    * current directory cancels its move.
    */
-  request: shape({ moves: list(shape({ topic: text, partition, path: text })) }),
+  request: shape({
+    /** The replicas and their target directories. */
+    moves: list(
+      shape({
+        topic: text,
+        partition,
+        /** Path of the directory, as in log.dirs. */
+        path: text,
+      }),
+    ),
+  }),
   /** In request order. No error means that the move was accepted, not that it has completed. */
-  response: shape({ moves: list(shape({ topic: text, partition, error: optional(error) })) }),
+  response: shape({
+    moves: list(
+      shape({
+        topic: text,
+        partition,
+        /** Absent if the move was accepted. */
+        error: optional(error),
+      }),
+    ),
+  }),
   permission: altersCluster,
   audit: ({ request, response }) =>
     succeeded(request.moves, response.moves).map(({ topic, partition, path }) =>
@@ -130,9 +160,19 @@ export const eraseDeletedRecords = defineOperation({
   handledBy: 'any-broker',
   isIdempotent: true,
   /** Starts an erasure pass on the receiving broker. With the ticket of an earlier response, reports on that pass. */
-  request: shape({ ticket: optional(text) }),
+  request: shape({
+    /** From an earlier response. If it is absent, or the broker has restarted, a new pass starts. */
+    ticket: optional(text),
+  }),
   /** `problems` says why deleted records may remain after the pass. */
-  response: shape({ ticket: text, isDone: flag, problems: list(text) }),
+  response: shape({
+    /** Identifies the pass. */
+    ticket: text,
+    /** The pass has ended. */
+    isDone: flag,
+    /** Why deleted records may remain after the pass. At most 20 are listed. */
+    problems: list(text),
+  }),
   permission: altersCluster,
   audit: ({ request, response }) =>
     request.ticket === response.ticket ? [] : [onCluster('alter', 'erasure of deleted records')],

@@ -55,7 +55,7 @@ export type BrokerDescription = Value<typeof brokerDescription>
 export const partitionDescription = shape({
   /** The partition index, starting at 0. */
   partition,
-  /** Absent while the partition has no leader. */
+  /** Node ID of its leader. Absent if it has none. */
   leader: optional(nodeId),
   /** Increases with every leader change. */
   leaderEpoch: epoch,
@@ -105,6 +105,7 @@ export const metadata = defineOperation({
     controllerId: optional(nodeId),
     /** The metadata log offset of this image. */
     metadataOffset: offset,
+    /** Registered brokers. */
     brokers: list(brokerDescription),
     /** The requested topics. */
     topics: list(topicDescription),

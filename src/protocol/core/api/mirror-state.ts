@@ -32,9 +32,16 @@ export const sourceMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAU
 /** The credentials that version 1 of the `mirror` record stores. */
 const basicCredentialFields = {
   mechanism: storedEnum(sourceMechanisms),
+  /** The user, or the client ID at `tokenUrl`. */
   username: text,
+  /**
+   * The password or client secret, or a reference that the brokers resolve: ${env:NAME}, ${file:PATH} or
+   * ${file:PATH:KEY}.
+   */
   password: text,
+  /** For OAUTHBEARER: the token endpoint for the client credentials grant. */
   tokenUrl: optional(text),
+  /** For OAUTHBEARER: the scope to request. */
   scope: optional(text),
 }
 
@@ -44,8 +51,15 @@ const basicCredentialFields = {
  */
 const sourceCredentials = shape({
   ...basicCredentialFields,
-  /** For OAUTHBEARER: SASL extensions (KIP-342), such as Confluent Cloud's `logicalCluster`. */
-  extensions: nonEmptyList(shape({ name: text, value: text })),
+  /** For OAUTHBEARER: SASL extensions (KIP-342), such as Confluent Cloud's "logicalCluster". */
+  extensions: nonEmptyList(
+    shape({
+      /** Letters only, such as logicalCluster. */
+      name: text,
+      /** Printable ASCII. */
+      value: text,
+    }),
+  ),
   /** For OAUTHBEARER: the CA certificates of `tokenUrl`, as PEM. Default: the CAs that Node.js trusts. */
   tokenCa: optional(text),
 })
@@ -56,10 +70,15 @@ export type SourceCredentials = Value<typeof sourceCredentials>
  * (`features/mirrors/core/secret-references.ts`).
  */
 const sourceTls = shape({
+  /** Trusted CA certificates, PEM. Absent: the Node.js defaults. */
   ca: optional(text),
+  /** The client certificate, PEM. */
   cert: optional(text),
+  /** The client's private key, PEM. */
   key: optional(text),
+  /** Password of the key. */
   passphrase: optional(text),
+  /** Enables host name verification. */
   checksHost: flag,
 })
 export type SourceTls = Value<typeof sourceTls>
@@ -69,8 +88,11 @@ export type SourceTls = Value<typeof sourceTls>
  * error.
  */
 const sourceConnectionFields = {
+  /** Bootstrap brokers of the source, as a comma-separated list of host:port. */
   from: text,
+  /** Absent: no authentication. */
   login: optional(sourceCredentials),
+  /** Absent: plaintext connections. */
   tls: optional(sourceTls),
 }
 export type SourceAccess = Value<ReturnType<typeof shape<typeof sourceConnectionFields>>>
@@ -85,11 +107,15 @@ export function usesOauthOptions({ login }: SourceAccess): boolean {
  * names.
  */
 const mirrorSelection = {
+  /** Pattern of the topics to mirror. It must match the whole name. */
   topics: text,
+  /** Pattern of the topics to exclude. */
   except: optional(text),
+  /** Pattern of the groups whose offsets are copied; empty: none. */
   groups: text,
+  /** Whether ACLs are copied. */
   copiesAcls: flag,
-  /** Total limit across all brokers. */
+  /** The bandwidth limit for all brokers combined. Absent: no limit. */
   bytesPerSecondMax: optional(count),
   /** Interval between scans of the source's topics, groups and ACLs, in ms. */
   syncMs: count,
@@ -119,9 +145,12 @@ export const mirroredConfigs = list(shape({ key: text, value: text }))
  * first records.
  */
 export const unfinishedTransaction = shape({
+  /** The producer ID at the source. */
   producerId,
   producerEpoch,
+  /** Offset of its first record. */
   first: offset,
+  /** Timestamp of that record. */
   sinceMs: integer,
 })
 export type UnfinishedTransaction = Value<typeof unfinishedTransaction>
@@ -129,6 +158,7 @@ export type UnfinishedTransaction = Value<typeof unfinishedTransaction>
 /** Why mirroring of a partition has stopped. */
 const halt = shape({
   reason: storedEnum(['diverged', 'dropped', 'recreated', 'unusable']),
+  /** A human-readable description. */
   message: text,
 })
 export type Halt = Value<typeof halt>
@@ -143,10 +173,26 @@ export const mirrorPartitionState = shape({
    * Epoch mapping, oldest first: records from `startOffset` on, appended by leaders since `leaderEpoch`, had
    * `sourceEpoch` at the source.
    */
-  stretches: list(shape({ leaderEpoch: epoch, sourceEpoch: integer, startOffset: offset })),
+  stretches: list(
+    shape({
+      /** Epoch of the leader in this cluster that recorded the range. */
+      leaderEpoch: epoch,
+      /** The epoch at the source; -1: none. */
+      sourceEpoch: integer,
+      startOffset: offset,
+    }),
+  ),
+  /** Why mirroring has stopped. */
   halt: optional(halt),
   /** The end offset at promotion, and the transactions that were aborted there. */
-  cut: optional(shape({ endOffset: offset, aborted: list(unfinishedTransaction) })),
+  cut: optional(
+    shape({
+      /** Offset after the last record of the source. */
+      endOffset: offset,
+      /** The transactions that were open at that offset. */
+      aborted: list(unfinishedTransaction),
+    }),
+  ),
   /** The batch that clears the state of the source's producers is committed. */
   isSealed: flag,
   /** For a compacted topic: the partition has everything that the source had at this time. */
@@ -191,5 +237,10 @@ const difference = shape({
 export type MirrorDifference = Value<typeof difference>
 
 /** The result of comparing a topic with the source at its promotion. `problems` names what mirrors never copy, such as quotas. */
-export const promotionReport = shape({ differences: list(difference), problems: list(text) })
+export const promotionReport = shape({
+  /** What differs, apart from the missing records and aborted transactions that CopyStatus shows. */
+  differences: list(difference),
+  /** Source state that mirrors never copy, such as quotas. */
+  problems: list(text),
+})
 export type PromotionReport = Value<typeof promotionReport>

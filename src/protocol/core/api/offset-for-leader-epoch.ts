@@ -24,7 +24,14 @@ export const leaderEpochEnd = shape({
   /**
    * The largest epoch with records that is at most the requested epoch, and its end offset. Absent for a future epoch.
    */
-  end: optional(shape({ epoch, endOffset: offset })),
+  end: optional(
+    shape({
+      /** The highest epoch with records that does not exceed the requested epoch. */
+      epoch,
+      /** The offset after its last record. */
+      endOffset: offset,
+    }),
+  ),
 })
 export type LeaderEpochEnd = Value<typeof leaderEpochEnd>
 
@@ -34,10 +41,12 @@ export const offsetForLeaderEpoch = defineOperation({
   isRead: true,
   /** One epoch per partition. */
   request: shape({
+    /** One query per partition. */
     partitions: list(
       shape({
         topicId,
         partition,
+        /** The epoch, as record batches carry it. */
         epoch,
         /** The client's current leader epoch. If present, it must match the leader's. */
         leaderEpoch: optional(epoch),

@@ -40,8 +40,11 @@ export const partitionProduce = shape({
   topicId,
   partition,
   /**
-   * The broker overwrites the base offset and leader epoch in place, so the sender must not reuse these bytes before
-   * the response. The broker may free its own bytes after the append, so its code must keep no view of them.
+   * One or more complete v2 record batches, back to back.
+   *
+   * The broker overwrites the base offset and leader epoch in place, so the sender must not reuse these bytes
+   * before the response. The broker may free its own bytes after the append, so its code must keep no view of
+   * them.
    */
   records: bytes,
   /** The producer has no earlier batch outstanding, so a partition that does not know it accepts any sequence number. */
@@ -61,7 +64,7 @@ export const partitionProduced = shape({
   isUnknownProducer: kafkaOnly(trueOrAbsent),
   /** Offset of the first record, or 0 on error. */
   baseOffset: offset,
-  /** Set when the topic uses LogAppendTime. */
+  /** The log append time in ms since the Unix epoch, if the topic uses LogAppendTime. */
   logAppendTimeMs: optional(count),
   logStartOffset: offset,
 })
@@ -81,6 +84,7 @@ export const produce = defineOperation({
   carriesRecords: true,
   /** A partition may appear more than once; its entries are appended in order. */
   request: shape({
+    /** The required acknowledgements. */
     acks,
     /** The transaction to which transactional batches belong. */
     transactionalId: optional(text),
@@ -89,6 +93,7 @@ export const produce = defineOperation({
      * it did (KIP-890).
      */
     addsPartitions: optional(trueOrAbsent),
+    /** The batches to append, by partition. */
     partitions: list(partitionProduce),
   }),
   /** One result per entry, in request order. */

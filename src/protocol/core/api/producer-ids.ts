@@ -21,8 +21,9 @@ import { clusterName } from '../security/acl.ts'
 
 /** The producer ID and epoch that record batches carry. */
 export const producerIdentity = shape({
+  /** Unique in the cluster. */
   producerId,
-  /** Increases whenever the producer resets its sequence numbers. */
+  /** The producer's epoch, which increases whenever it resets its sequence numbers. */
   producerEpoch,
 })
 export type ProducerIdentity = Value<typeof producerIdentity>
@@ -40,9 +41,12 @@ export const initProducerId = defineOperation({
   service: 'Log',
   handledBy: 'any-broker',
   request: shape({
-    /** Makes the producer transactional, and fences any previous producer with this ID. */
+    /**
+     * Makes the producer transactional, and fences any previous producer with this ID. The request must go to the
+     * ID's coordinator.
+     */
     transactionalId: optional(text),
-    /** Maximum time that a transaction may stay open. Used only with `transactionalId`. */
+    /** Maximum time that a transaction may stay open, in ms. Used only with `transactionalId`. */
     transactionTimeoutMs: optional(count),
     /**
      * The producer's current ID and epoch, to continue with the next epoch (KIP-360). Used only with `transactionalId`:
@@ -50,8 +54,8 @@ export const initProducerId = defineOperation({
      */
     current: optional(producerIdentity),
     /**
-     * A random ID that is the same in all requests of one producer instance, so that a delayed duplicate of its first
-     * request does not fence it. Used only with `transactionalId`.
+     * A random ID of at most 64 characters that is the same in all requests of one producer instance, so that a
+     * delayed duplicate of its first request does not fence it. Used only with `transactionalId`.
      */
     incarnationId: optional(text),
   }),
@@ -59,7 +63,10 @@ export const initProducerId = defineOperation({
   response: shape({
     producerId,
     producerEpoch,
-    /** How long the transactional ID may stay unused. Only in the response to a request with `incarnationId`. */
+    /**
+     * How long the transactional ID may stay unused, in ms. An idle producer keeps it by repeating the request
+     * with its current identity. Set only if the request has an incarnation ID.
+     */
     expirationMs: optional(count),
     /** The request's `current` had expired, so a newer instance may have had the transactional ID meanwhile. */
     hadExpired: optional(trueOrAbsent),
@@ -80,9 +87,18 @@ export const allocateProducerIds = defineOperation({
   service: 'Controller',
   handledBy: 'active-controller',
   /** A broker requests a block of IDs for its exclusive use. */
-  request: shape({ brokerId: nodeId, brokerEpoch }),
+  request: shape({
+    /** The requesting broker. */
+    brokerId: nodeId,
+    brokerEpoch,
+  }),
   /** A block of consecutive IDs that starts at `firstProducerId`. */
-  response: shape({ firstProducerId: producerId, producerIdCount: count }),
+  response: shape({
+    /** The first producer ID of the block. */
+    firstProducerId: producerId,
+    /** The number of IDs in the block. */
+    producerIdCount: count,
+  }),
   permission: isNode,
   audit: notAudited,
 })

@@ -30,26 +30,43 @@ import { onCluster, notAudited } from './audited-change.ts'
 import { defineOperation } from './operation.ts'
 
 /** Identifies a voter. A node with a wiped disk has a new directory ID, and is therefore a different voter. */
-export const replicaKey = shape({ nodeId, directoryId })
+export const replicaKey = shape({
+  nodeId,
+  /** ID of the node's metadata log directory. */
+  directoryId,
+})
 export type ReplicaKey = Value<typeof replicaKey>
 
 /** The leader and epoch that the responding node knows. Every Raft response includes them. */
 export const quorumLeader = shape({
   epoch,
+  /** Node ID of its leader, when known. */
   leaderId: optional(nodeId),
+  /** The leader's endpoint, if known. */
   leaderEndpoint: optional(endpoint),
 })
 export type QuorumLeader = Value<typeof quorumLeader>
 
 /** How often a voter has written its checkpoint. A lower number than before reveals a rollback of its disk. */
-const voterGeneration = shape({ directoryId, generation: count })
+const voterGeneration = shape({
+  /** ID of the voter's metadata directory. */
+  directoryId,
+  /** The number of checkpoints. */
+  generation: count,
+})
 export type VoterGeneration = Value<typeof voterGeneration>
 
 /** The highest generation of each voter that the sender knows. */
 const generations = nonEmptyList(voterGeneration)
 
 /** An election that did not wait for all voters that might have had more, and the end of the winner's log before it. */
-const unconfirmedElection = shape({ epoch, lastEpoch: epoch, lastOffset: offset })
+const unconfirmedElection = shape({
+  epoch,
+  /** Epoch of the winner's last entry before the election. */
+  lastEpoch: epoch,
+  /** End of the winner's log before the election. */
+  lastOffset: offset,
+})
 export type UnconfirmedElection = Value<typeof unconfirmedElection>
 
 export const vote = defineOperation({
@@ -57,18 +74,26 @@ export const vote = defineOperation({
   handledBy: 'voter',
   /** Requests a vote or pre-vote from one voter. */
   request: shape({
+    /** Cluster of the candidate. */
     clusterId,
     candidate: replicaKey,
+    /** The receiving voter. */
     voter: replicaKey,
     /** The epoch that the candidate wants to lead. In a pre-vote, its current epoch. */
     epoch,
+    /** Epoch of the candidate's last entry. */
     lastEpoch: epoch,
+    /** End of the candidate's log. */
     lastOffset: offset,
+    /** A pre-vote (KIP-996), which only checks whether the vote would be granted. */
     isPreVote: flag,
   }),
   response: shape({
+    /** Absent if the request was valid. */
     error: optional(errorCode),
+    /** The leader, as the voter knows it. */
     leader: quorumLeader,
+    /** Whether the vote was granted. */
     isGranted: flag,
     generations,
     /** The generation that the voter started with. Absent once it has caught up with a leader. */
@@ -87,13 +112,20 @@ export const beginQuorumEpoch = defineOperation({
   handledBy: 'voter',
   /** A new leader announces itself to a voter. */
   request: shape({
+    /** Cluster of the leader. */
     clusterId,
+    /** The receiving voter. */
     voter: replicaKey,
     leaderId: nodeId,
     leaderEpoch: epoch,
     leaderEndpoint: optional(endpoint),
   }),
-  response: shape({ error: optional(errorCode), leader: quorumLeader }),
+  response: shape({
+    /** Absent when accepted. */
+    error: optional(errorCode),
+    /** The leader, as the voter knows it. */
+    leader: quorumLeader,
+  }),
   permission: isNode,
   audit: notAudited,
 })
@@ -105,13 +137,20 @@ export const endQuorumEpoch = defineOperation({
   handledBy: 'voter',
   /** A leader resigns and names its preferred successors. */
   request: shape({
+    /** Cluster of the leader. */
     clusterId,
     leaderId: nodeId,
+    /** The epoch from which the leader resigns. */
     leaderEpoch: epoch,
     /** Sorted by fetch offset, highest first. */
     preferredSuccessors: list(replicaKey),
   }),
-  response: shape({ error: optional(errorCode), leader: quorumLeader }),
+  response: shape({
+    /** Absent when accepted. */
+    error: optional(errorCode),
+    /** The leader, as the voter knows it. */
+    leader: quorumLeader,
+  }),
   permission: isNode,
   audit: notAudited,
 })
@@ -122,11 +161,19 @@ export type EndQuorumEpochResponse = Value<typeof endQuorumEpoch.response>
  * Identifies a snapshot of the metadata log (KIP-630): the state after all records below `endOffset`, the last of which
  * has `epoch`. Snapshots with the same ID have the same contents on every replica.
  */
-export const snapshotId = shape({ endOffset: offset, epoch })
+export const snapshotId = shape({
+  /** The offset after the last record. */
+  endOffset: offset,
+  epoch,
+})
 export type SnapshotId = Value<typeof snapshotId>
 
 /** A node that has sent a fetch or a vote request to a voter that does not lead, and how long ago. */
-const leaderSeeker = shape({ nodeId, ageMs: count })
+const leaderSeeker = shape({
+  nodeId,
+  /** Time since its last such request, in ms. */
+  ageMs: count,
+})
 export type LeaderSeeker = Value<typeof leaderSeeker>
 
 /** The nodes that have asked a voter for the leader. Their ages are current. */
@@ -144,15 +191,20 @@ export const quorumFetch = defineOperation({
    * A voter or observer fetches from the leader. The fetch offset acknowledges that all records below it are fsynced.
    */
   request: shape({
+    /** Cluster of the replica. */
     clusterId,
+    /** The replica that fetches. */
     replica: replicaKey,
     currentEpoch: epoch,
+    /** The first offset to fetch. All earlier records are synced to the replica's disk. */
     fetchOffset: offset,
     /** Epoch of the last entry before `fetchOffset`, or 0 for an empty log. */
     lastFetchedEpoch: epoch,
     /** The replica's high watermark. A leader with a higher one responds immediately. */
     highWatermark: offset,
+    /** Maximum wait time, in ms. */
     waitMsMax: count,
+    /** Maximum response size in bytes. The first batch may exceed it. */
     bytesMax: count,
     /** The endpoint at which voters reach the replica, or would if it became a voter. Only controllers send it. */
     endpoint: optional(endpoint),
@@ -168,18 +220,30 @@ export const quorumFetch = defineOperation({
   }),
   /** Carries record batches, a diverging epoch to truncate to, or a snapshot to fetch. */
   response: shape({
+    /** Absent if the request was valid. */
     error: optional(errorCode),
+    /** The leader, as known to the responding node. */
     leader: quorumLeader,
     highWatermark: offset,
+    /** First offset of the leader's log. */
     logStartOffset: offset,
-    diverging: optional(shape({ epoch, endOffset: offset })),
+    /** Present when the replica's log diverges and must be truncated. */
+    diverging: optional(
+      shape({
+        /** The highest epoch in the leader's log that does not exceed the requested epoch. */
+        epoch,
+        /** Where that epoch ends in the leader's log. */
+        endOffset: offset,
+      }),
+    ),
     /** The fetch offset is below the leader's log start offset, so the replica must fetch this snapshot first. */
     snapshot: optional(snapshotId),
     /** Complete batches in offset order. Empty if `diverging` or `snapshot` is set. */
     records,
+    /** The most recent unconfirmed elections, oldest first. */
     unconfirmedElections: nonEmptyList(unconfirmedElection),
     generations,
-    /** Absent with an error. */
+    /** The leader's clocks. Absent with an error. */
     clock: optional(clockResponse),
   }),
   permission: isNode,
@@ -194,16 +258,21 @@ export const fetchSnapshot = defineOperation({
   isRead: true,
   /** A replica fetches one chunk of a snapshot. */
   request: shape({
+    /** Cluster of the replica. */
     clusterId,
+    /** The replica that fetches. */
     replica: replicaKey,
     currentEpoch: epoch,
     snapshot: snapshotId,
     /** Number of snapshot bytes that the replica already has. */
     position: count,
+    /** Maximum response size in bytes. */
     bytesMax: count,
   }),
   response: shape({
+    /** Absent if the request was valid. */
     error: optional(errorCode),
+    /** The leader, as known to the responding node. */
     leader: quorumLeader,
     /** Total size of the snapshot. */
     sizeBytes: count,
@@ -216,7 +285,10 @@ export type FetchSnapshotRequest = Value<typeof fetchSnapshot.request>
 export type FetchSnapshotResponse = Value<typeof fetchSnapshot.response>
 
 /** The voter set after the change has committed. */
-const votersChanged = shape({ voters: list(replicaKey) })
+const votersChanged = shape({
+  /** All voters after the change. */
+  voters: list(replicaKey),
+})
 
 export const addVoter = defineOperation({
   service: 'Quorum',
@@ -256,7 +328,9 @@ export type RemoveVoterRequest = Value<typeof removeVoter.request>
 /** The leader's view of one replica of the metadata log. */
 export const quorumReplica = shape({
   nodeId,
+  /** ID of the node's metadata log directory. */
   directoryId,
+  /** The last log end offset that the replica acknowledged. */
   logEndOffset: offset,
   /** Milliseconds since the replica was last caught up with the leader. 0 for the leader. */
   lagMs: real,
@@ -282,8 +356,11 @@ export const describeQuorum = defineOperation({
     leaderId: nodeId,
     epoch,
     highWatermark: offset,
+    /** Replicas that vote. */
     voters: list(quorumReplica),
+    /** Replicas that only follow. */
     observers: list(quorumReplica),
+    /** First offset of the leader's log. */
     logStartOffset: offset,
     /** The leader's latest snapshot, if it has one. */
     snapshot: optional(snapshotId),

@@ -35,6 +35,7 @@ export const readRange = defineOperation({
   response: shape({
     /** `absent`: the log does not have those offsets in that epoch. */
     state: enumOf(['intact', 'corrupt', 'absent', 'undecided']),
+    /** The offset after the range. */
     nextOffset: offset,
     /** Verified batches of that epoch. The first may start before the requested offset. Those of a `corrupt` range may belong to another log. */
     records,

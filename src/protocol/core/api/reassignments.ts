@@ -15,6 +15,7 @@ export const alterReassignments = defineOperation({
   isIdempotent: true,
   /** Starts, retargets or cancels reassignments. Each partition succeeds or fails independently. */
   request: shape({
+    /** Each partition succeeds or fails independently. */
     partitions: list(
       shape({
         ...namedPartition.fields,
@@ -29,7 +30,14 @@ export const alterReassignments = defineOperation({
   }),
   /** In request order. No error means that the reassignment is in progress or already complete. */
   response: shape({
-    partitions: list(shape({ ...namedPartition.fields, error: optional(error) })),
+    /** One result per requested partition. */
+    partitions: list(
+      shape({
+        ...namedPartition.fields,
+        /** Absent if the reassignment is in progress or complete. */
+        error: optional(error),
+      }),
+    ),
   }),
   permission: altersCluster,
   audit: ({ request, response }) =>
@@ -48,7 +56,9 @@ const reassignment = shape({
   ...namedPartition.fields,
   /** All current replicas, including those being added and removed. */
   replicas: list(nodeId),
+  /** The replicas being added. They count only once the reassignment completes. */
   addingReplicas: list(nodeId),
+  /** The replicas that are removed once all others are in sync. */
   removingReplicas: list(nodeId),
 })
 
@@ -58,9 +68,15 @@ export const listReassignments = defineOperation({
   viaBrokers: true,
   isRead: true,
   /** Lists the reassignments in progress for the given partitions, or for all partitions. */
-  request: shape({ partitions: optional(list(namedPartition)) }),
+  request: shape({
+    /** The partitions to select. Absent: all partitions. */
+    partitions: optional(list(namedPartition)),
+  }),
   /** Partitions without a reassignment are omitted. */
-  response: shape({ partitions: list(reassignment) }),
+  response: shape({
+    /** Partitions without a reassignment are omitted. */
+    partitions: list(reassignment),
+  }),
   permission: describesCluster,
 })
 export type ListReassignmentsRequest = Value<typeof listReassignments.request>

@@ -40,10 +40,11 @@ export const uncleanLog = shape({
   partition,
   reason: uncleanReason,
   /**
-   * The last epoch and end offset after recovery truncated the log. If all replicas are unclean, the controller uses
-   * them to pick the best one.
+   * The last epoch after recovery truncated the log. Absent for an empty log. If all replicas are unclean, the
+   * controller uses it and the end offset to pick the best one.
    */
   lastEpoch: optional(epoch),
+  /** Log end offset after truncation. */
   endOffset: offset,
 })
 export type UncleanLog = Value<typeof uncleanLog>
@@ -51,7 +52,9 @@ export type UncleanLog = Value<typeof uncleanLog>
 /** The state of one log directory at startup. */
 export const directoryReport = shape({
   directoryId,
+  /** The directory was shut down cleanly. */
   wasClean: flag,
+  /** Logs that may have lost data. */
   uncleanLogs: list(uncleanLog),
   /** Entire logs may be missing, so every partition in this directory is treated as unclean. */
   mayMissLogs: flag,
@@ -59,7 +62,13 @@ export const directoryReport = shape({
 export type DirectoryReport = Value<typeof directoryReport>
 
 /** Range of levels of a feature that the broker supports. */
-const featureRange = shape({ name: text, min: integer, max: integer })
+const featureRange = shape({
+  name: text,
+  /** The lowest level. */
+  min: integer,
+  /** The highest level. */
+  max: integer,
+})
 
 /** A broker lists this feature if it has recorded its incarnation ID in all of its directories. It is never finalized. */
 export const replicaCheckpointFeature = { name: 'replica.checkpoint.version', min: 1, max: 1 }
@@ -80,12 +89,16 @@ export const registerBroker = defineOperation({
    */
   request: shape({
     brokerId: nodeId,
+    /** The cluster ID that the broker's directories were formatted with. */
     clusterId,
+    /** The incarnation ID, unique to each start of the process. */
     incarnationId,
+    /** The broker's advertised listeners. */
     endpoints: list(endpoint),
     rack: optional(text),
     /** The first broker on the same host, if that is not this broker. */
     machine: optional(nodeId),
+    /** The feature levels that the broker supports. */
     features: list(featureRange),
     /** The directories that are open. */
     directories: list(directoryReport),
@@ -96,7 +109,12 @@ export const registerBroker = defineOperation({
     hasUnopenedDirectory: flag,
   }),
   /** The epoch that every later request of this incarnation carries, and the registration that it replaced. */
-  response: shape({ brokerEpoch, previous: optional(previousRegistration) }),
+  response: shape({
+    /** The broker epoch, which every later request of this incarnation carries. */
+    brokerEpoch,
+    /** The registration that this one replaced, if the controller knows it. */
+    previous: optional(previousRegistration),
+  }),
   permission: isNode,
   audit: notAudited,
 })

@@ -40,6 +40,7 @@ export const replicaPosition = shape({
   durableOffset: offset,
   /** The follower's high watermark. A leader with a higher one responds immediately. */
   highWatermark: offset,
+  /** First offset of the follower's log. */
   logStartOffset: offset,
   /** The follower's log has a corrupt range. Brokers of 0.5.0 also lower `durableOffset` to its start. */
   isDamaged: optional(trueOrAbsent),
@@ -61,9 +62,18 @@ export const replicaFetched = shape({
    * The follower's log diverges from the leader's. As in KIP-595, it must truncate to the smaller of this end offset
    * and its own end offset for this epoch.
    */
-  diverging: optional(shape({ epoch, endOffset: offset })),
+  diverging: optional(
+    shape({
+      /** The highest epoch in the leader's log that does not exceed the requested epoch. */
+      epoch,
+      /** Where that epoch ends in the leader's log. */
+      endOffset: offset,
+    }),
+  ),
   highWatermark: offset,
+  /** First offset of the leader's log. */
   logStartOffset: offset,
+  /** Whole batches in offset order; none with a divergence. */
   records,
   /** The leader no longer has every tombstone that the follower may have missed, so the follower must reset its log. */
   mayRebuild: optional(trueOrAbsent),
@@ -71,9 +81,25 @@ export const replicaFetched = shape({
    * No replica can supply the range at the fetch offset. The follower stores it as corrupt, and continues after it. It
    * comes with an error, which makes a follower of 0.5.0 back off.
    */
-  hole: optional(shape({ first: offset, next: offset, epoch })),
+  hole: optional(
+    shape({
+      /** The first offset. */
+      first: offset,
+      /** The offset after it. */
+      next: offset,
+      /** The leader epoch of its records. */
+      epoch,
+    }),
+  ),
   /** When the records were first appended, unless they are new. A rebuilt replica would otherwise restart their retention. */
-  appendTimes: nonEmptyList(shape({ next: offset, atMs: count })),
+  appendTimes: nonEmptyList(
+    shape({
+      /** Offset after the last record of the range. */
+      next: offset,
+      /** A time by which all of them were appended, in milliseconds since the Unix epoch. */
+      atMs: count,
+    }),
+  ),
 })
 export type ReplicaFetched = Value<typeof replicaFetched>
 
@@ -87,6 +113,7 @@ export const replicaFetch = defineOperation({
    * A session has one request in flight. The follower sends the next after it has written the records of the response.
    */
   request: shape({
+    /** Node ID of the follower. */
     replicaId: nodeId,
     brokerEpoch,
     /** Chosen by the follower, and different for each of its streams. */
@@ -97,18 +124,24 @@ export const replicaFetch = defineOperation({
      * Request 0 starts the session with all positions. Later requests count up from 1 and have only changed positions.
      */
     sequence: count,
+    /** Maximum wait time, in ms. */
     waitMsMax: count,
+    /** Maximum response size in bytes. The first batch may exceed it. */
     bytesMax: count,
     /**
      * Time until the follower accepts records that are subject to `follower.replication.throttled.rate`. 0 means now.
      */
     copyAfterMs: count,
+    /** All fetch positions if `sequence` is 0, otherwise the changed ones. */
     positions: list(replicaPosition),
     /** Partitions to remove from the session. */
     forgotten: list(shape({ topicId, partition })),
   }),
   /** Only partitions that have something new. */
-  response: shape({ partitions: list(replicaFetched) }),
+  response: shape({
+    /** The partitions with changes. */
+    partitions: list(replicaFetched),
+  }),
   permission: isNode,
   // Only brokers send it, and they retry.
   addresses: undefined,

@@ -16,6 +16,7 @@ export const restoreMetadata = defineOperation({
     common: list(bytes),
     /** The encoded metadata records of the node's newest state. */
     intact: list(bytes),
+    /** Lists the changes without applying them. */
     validateOnly: flag,
   }),
   response: shape({

@@ -31,9 +31,13 @@ import { rejectRepeats, rejectCount } from './entry-limits.ts'
 
 export const acl = shape({
   resourceType: enumOf(resourceTypes),
+  /** literal, or prefixed for all names that begin with the name. */
   patternType: enumOf(patternTypes),
+  /** Name of the resource; * for all, kafka-cluster for the cluster. */
   name: text,
+  /** User:NAME, or User:* for any user. */
   principal: text,
+  /** Address of the caller; * for any. */
   host: text,
   operation: enumOf(operationNames),
   permission: enumOf(permissions),
@@ -41,6 +45,7 @@ export const acl = shape({
 
 const aclFilter = shape({
   resourceType: optional(enumOf(resourceTypes)),
+  /** `match` selects all ACLs that apply to the named resource. */
   patternType: optional(enumOf([...patternTypes, 'match'])),
   name: optional(text),
   principal: optional(text),
@@ -54,7 +59,9 @@ const scramMechanism = enumOf(scramMechanisms)
 /** The bytes are copied on decoding, so that the metadata image does not retain the entire frame. */
 const scramCredential = shape({
   salt: copiedBytes,
+  /** The SCRAM iteration count, 4096 to 16384. */
   iterations: count,
+  /** Hash of the client's key. */
   storedKey: copiedBytes,
   serverKey: copiedBytes,
 })
@@ -67,7 +74,10 @@ export const describeAcls = defineOperation({
   /** Lists the ACLs that match a filter. */
   request: shape({ filter: aclFilter }),
 
-  response: shape({ acls: list(acl) }),
+  response: shape({
+    /** In no particular order. */
+    acls: list(acl),
+  }),
   permission: describesCluster,
 })
 export type DescribeAclsRequest = Value<typeof describeAcls.request>
@@ -79,10 +89,12 @@ export const checkRights = defineOperation({
   isRead: true,
   /** Checks whether the caller is authorized for each operation, without performing it. */
   request: shape({
+    /** The permissions to check. */
     rights: list(
       shape({
         operation: enumOf(requestOperations),
         resourceType: enumOf(resourceTypes),
+        /** Name of the resource; kafka-cluster for the cluster. */
         name: text,
       }),
     ),
@@ -91,7 +103,17 @@ export const checkRights = defineOperation({
    * In request order. Each error is the one that the operation would return, including the command that grants the
    * permission.
    */
-  response: shape({ results: list(shape({ error: optional(error) })) }),
+  response: shape({
+    /** One result per permission. */
+    results: list(
+      shape({
+        /**
+         * Absent if the caller is authorized. Otherwise the message includes the command that grants the permission.
+         */
+        error: optional(error),
+      }),
+    ),
+  }),
   // Any caller may query its own permissions. The guard builds the entire response, because the broker's handler would
   // report everything as allowed.
   permission: (access, { rights }) => ({
@@ -136,9 +158,20 @@ export const deleteAcls = defineOperation({
   handledBy: 'active-controller',
   viaBrokers: true,
   /** Deletes the ACLs that match any of the filters. */
-  request: shape({ filters: list(aclFilter) }),
+  request: shape({
+    /** An ACL is deleted if any filter matches it. */
+    filters: list(aclFilter),
+  }),
   /** The ACLs that each filter deleted, in request order. */
-  response: shape({ results: list(shape({ deleted: list(acl) })) }),
+  response: shape({
+    /** One for each filter. */
+    results: list(
+      shape({
+        /** The ACLs that were deleted. */
+        deleted: list(acl),
+      }),
+    ),
+  }),
   permission: altersCluster,
   limit: ({ filters }) =>
     rejectCount(filters.length, 'filters') ??
@@ -154,9 +187,17 @@ export type DeleteAclsResponse = Value<typeof deleteAcls.response>
 
 /** A user and the SCRAM mechanisms for which it has credentials. */
 export const userDescription = shape({
+  /** The user name, without the `User:` prefix. */
   name: text,
   error: optional(error),
-  mechanisms: list(shape({ mechanism: scramMechanism, iterations: count })),
+  /** The mechanisms for which the user has credentials. */
+  mechanisms: list(
+    shape({
+      mechanism: scramMechanism,
+      /** The SCRAM iteration count. */
+      iterations: count,
+    }),
+  ),
 })
 export type UserDescription = Value<typeof userDescription>
 
@@ -166,9 +207,15 @@ export const describeUsers = defineOperation({
   viaBrokers: true,
   isRead: true,
   /** Describes the named users, or all users with credentials if `names` is absent. */
-  request: shape({ names: optional(list(text)) }),
+  request: shape({
+    /** The users to describe. Absent: all users. */
+    names: optional(list(text)),
+  }),
 
-  response: shape({ users: list(userDescription) }),
+  response: shape({
+    /** In request order, or sorted by name if all users were requested. */
+    users: list(userDescription),
+  }),
   permission: describesCluster,
 })
 export type DescribeUsersRequest = Value<typeof describeUsers.request>
@@ -181,8 +228,10 @@ export const alterUsers = defineOperation({
   isIdempotent: true,
   /** Sets or deletes SCRAM credentials. The request never contains the password itself. */
   request: shape({
+    /** The changes for each user are applied atomically. */
     changes: list(
       shape({
+        /** The user name, without the `User:` prefix. */
         name: text,
         mechanism: scramMechanism,
         /** If absent, the user's credential for this mechanism is deleted. */
@@ -191,7 +240,10 @@ export const alterUsers = defineOperation({
     ),
   }),
   /** In request order. The changes to one user are atomic. */
-  response: shape({ users: list(shape({ name: text, error: optional(error) })) }),
+  response: shape({
+    /** One for each user of the request. */
+    users: list(shape({ name: text, error: optional(error) })),
+  }),
   permission: altersCluster,
   limit: ({ changes }) => rejectCount(changes.length, 'changes'),
   audit: ({ request, response }) =>

@@ -1,7 +1,7 @@
 /**
  * A small schema language for messages. A shape lists a message's fields, and a kind describes the values of one field.
- * The TypeScript type, the protobuf mapping (`protocol/grpc/mapping`), input validation and random test values are all
- * derived from the shape.
+ * The TypeScript type, the fields in `proto/`, the protobuf mapping (`protocol/grpc/mapping`), input validation and
+ * random test values are all derived from the shape.
  *
  * A kind describes what a value is, never how it is encoded.
  */

@@ -26,8 +26,11 @@ export type TaskList = Value<typeof taskList>
  * `warmup` task builds such a replica, so that the member can take over the task once it has caught up.
  */
 export const taskSets = shape({
+  /** Active tasks, which process records. */
   active: list(taskList),
+  /** Standby tasks, which replicate stores. */
   standby: list(taskList),
+  /** Warm-up tasks, which restore stores and become active once they have caught up. */
   warmup: list(taskList),
 })
 export type TaskSets = Value<typeof taskSets>
@@ -35,8 +38,11 @@ export type TaskSets = Value<typeof taskSets>
 /** A repartition or changelog topic. If `partitionCount` is absent, the coordinator derives it. */
 export const internalTopicSpec = shape({
   name: text,
+  /** Absent: the coordinator derives it. */
   partitionCount: optional(count),
+  /** Absent: default.replication.factor. */
   replicationFactor: optional(count),
+  /** Settings of the topic, by key. */
   configs: dictionary(text),
 })
 export type InternalTopicSpec = Value<typeof internalTopicSpec>
@@ -55,7 +61,13 @@ export const subtopologySpec = shape({
   /** One for each state store that has its own changelog. */
   changelogTopics: list(internalTopicSpec),
   /** Sets of source topics that must be co-partitioned, and so need the same partition count. */
-  copartitionGroups: list(shape({ topics: list(text), patterns: list(text) })),
+  copartitionGroups: list(
+    shape({
+      topics: list(text),
+      /** A subset of the subtopology's `sourcePatterns`. */
+      patterns: list(text),
+    }),
+  ),
 })
 export type SubtopologySpec = Value<typeof subtopologySpec>
 
@@ -63,28 +75,43 @@ export type SubtopologySpec = Value<typeof subtopologySpec>
 export const topologySpec = shape({
   /** Increases when the topology changes. */
   epoch: integer,
+  /** The subtopologies. The operators of each one run together. */
   subtopologies: list(subtopologySpec),
 })
 export type TopologySpec = Value<typeof topologySpec>
 
 /** The progress of a task's state stores: the sum of its changelog offsets. */
-export const taskOffset = shape({ subtopologyId: text, partition, offset: count })
+export const taskOffset = shape({
+  subtopologyId: text,
+  partition,
+  /** The sum. */
+  offset: count,
+})
 export type TaskOffset = Value<typeof taskOffset>
 
 /** The endpoint at which a process serves interactive queries. */
-export const userEndpoint = shape({ host: text, port: count })
+export const userEndpoint = shape({
+  /** The endpoint's address. */
+  host: text,
+  port: count,
+})
 export type UserEndpoint = Value<typeof userEndpoint>
 
 /** The member fields that are specific to streams groups. */
 export const describedStreamsMember = shape({
   processId: text,
+  /** Epoch of the topology that the member runs. */
   topologyEpoch: integer,
+  /** The process's endpoint for interactive queries. */
   endpoint: optional(userEndpoint),
+  /** Tags that describe the process. */
   clientTags: dictionary(text),
   tasks: taskSets,
   /** The tasks that the member will own once the group is stable. */
   targetTasks: taskSets,
+  /** The changelog offsets of its stores. */
   taskOffsets: list(taskOffset),
+  /** The changelog end offsets known to the member. */
   taskEndOffsets: list(taskOffset),
 })
 export type DescribedStreamsMember = Value<typeof describedStreamsMember>

@@ -79,7 +79,7 @@ export const addPartitionsToTransaction = defineOperation({
   }),
   /** The request succeeds or fails for all partitions together. */
   response: shape({
-    /** Markers with an older coordinator epoch do not belong to this transaction. */
+    /** The leader epoch of the coordinator. Markers of earlier coordinators are not for this transaction. */
     coordinatorEpoch: optional(count),
   }),
   permission: (access, request) =>
@@ -109,10 +109,14 @@ export const endTransaction = defineOperation({
   /** Commits or aborts the producer's transaction. */
   request: shape({
     ...transactionIdentity.fields,
+    /** True to commit, false to abort. */
     isCommit: flag,
     /** Transaction version 2: the response carries the epoch for the next transaction, and the old epoch is fenced. */
     raisesEpoch: flag,
-    /** An abort also succeeds if the transaction has timed out or an operator has aborted it, as in Kafka's EndTxn 5. */
+    /**
+     * An abort also succeeds if the transaction has timed out or an operator has aborted it, as in Kafka's EndTxn
+     * 5. Otherwise that is PRODUCER_FENCED.
+     */
     acceptsEarlierAbort: optional(trueOrAbsent),
     followsCoordinator,
   }),
@@ -136,14 +140,18 @@ export const writeTransactionMarkers = defineOperation({
     markers: list(
       shape({
         producerId,
+        /** The producer's epoch from now on. */
         producerEpoch,
+        /** True for a commit, false for an abort. */
         isCommit: flag,
+        /** Leader epoch of the coordinator's partition. */
         coordinatorEpoch: count,
         /**
          * The marker's epoch was bumped: the transaction was written in the previous epoch, so one that is open in this
          * epoch is a later transaction.
          */
         hasNewEpoch: optional(trueOrAbsent),
+        /** The partitions to write the marker to. */
         topics: list(topicWithPartitions),
         /**
          * Until the marker is committed, this ID's next transaction may begin without AddPartitionsToTxn. If it does,
@@ -154,7 +162,10 @@ export const writeTransactionMarkers = defineOperation({
     ),
   }),
   /** The partitions whose marker was not written, with the reason. All other markers were written. */
-  response: shape({ failed: list(shape({ producerId, topic: text, partition, error })) }),
+  response: shape({
+    /** The partitions, each with its error. */
+    failed: list(shape({ producerId, topic: text, partition, error })),
+  }),
   // As in Kafka, an operator with Alter on the cluster may abort a transaction. Only nodes may commit one.
   permission: (access, { markers }) => {
     const denial = isNode(access)
@@ -195,7 +206,7 @@ export const describedTransaction = shape({
   ...transactionIdentity.fields,
   state: transactionState,
   timeoutMs: count,
-  /** Present only while the transaction is in progress. */
+  /** The start time in ms since the Unix epoch. Absent unless the transaction is in progress. */
   startedAtMs: optional(integer),
   /** When the last transaction began, if it is complete. */
   lastStartedAtMs: kafkaOnly(integer),
@@ -264,6 +275,7 @@ export const listTransactions = defineOperation({
   }),
   /** The transactions that this broker coordinates. */
   response: shape({
+    /** In no particular order. */
     transactions: list(shape({ ...transactionIdentity.fields, state: transactionState })),
     /**
      * Brokers that a leaderless `__transaction_state` partition is waiting for. No broker lists the transactions of
@@ -297,7 +309,10 @@ export const abortTransaction = defineOperation({
   /** Aborts a transaction on behalf of an operator. Its producer can start a new one. */
   request: shape({ transactionalId: text }),
   /** `wasOpen` is false if there was no transaction to abort. */
-  response: shape({ wasOpen: flag }),
+  response: shape({
+    /** Whether a transaction was open. */
+    wasOpen: flag,
+  }),
   permission: needsTransaction,
   audit: ({ request: { transactionalId: name } }) => [
     { operation: 'write', resource: { type: 'transactional-id', name }, detail: 'abort' },

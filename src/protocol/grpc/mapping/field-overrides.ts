@@ -29,16 +29,23 @@ export interface FieldTranslation {
   readonly read: (message: Record<string, unknown>) => unknown
 }
 
+/** A translation of a field whose protobuf fields are declared by hand. */
+interface CustomField extends FieldTranslation {
+  readonly wireFields: readonly string[]
+}
+
 /** A field that only has a different name in the .proto file. */
 export interface Renamed {
   readonly name: string
 }
 
 function field<T, M>(
+  wireFields: readonly (keyof M & string)[],
   write: (value: T) => Written<M>,
   read: (message: M) => T | undefined,
-): FieldTranslation {
+): CustomField {
   return {
+    wireFields,
     write: (value, message) => {
       Object.assign(message, write(value as T))
     },
@@ -47,11 +54,9 @@ function field<T, M>(
 }
 
 /** Translates the producer ID or epoch, which the .proto file nests in an `identity` message. */
-function identityField(
-  key: keyof ProducerIdentity,
-  read: (value: number) => number,
-): FieldTranslation {
+function identityField(key: keyof ProducerIdentity, read: (value: number) => number): CustomField {
   return {
+    wireFields: ['identity'],
     write: (value, message) => {
       message['identity'] = { ...(message['identity'] as object | undefined), [key]: value }
     },
@@ -75,13 +80,14 @@ const allCommitted = -1
 
 const scopes = { all: 'TOPIC_SCOPE_ALL', none: 'TOPIC_SCOPE_NONE' } as const
 
-export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>> = {
+export const fieldOverrides: Readonly<Record<string, CustomField | Renamed>> = {
   'ListOffsetsRequest.partitions': { name: 'questions' },
   'OffsetForLeaderEpochRequest.partitions': { name: 'questions' },
   'ChangeScheduledRequest.skipsInDoubt': { name: 'sparesDoubtful' },
   'InitProducerIdResponse.producerId': identityField('producerId', readProducerId),
   'InitProducerIdResponse.producerEpoch': identityField('producerEpoch', readProducerEpoch),
   'OffsetQuestion.question': field<OffsetSpec, wire.OffsetQuestion>(
+    ['position', 'atTimeMs'],
     (question) =>
       question.type === 'at-time'
         ? { atTimeMs: question.timestampMs }
@@ -94,11 +100,13 @@ export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>
     },
   ),
   'PartitionDeletion.before': field<DeletionBound, wire.PartitionDeletion>(
+    ['beforeOffset'],
     (before) => ({ beforeOffset: before === 'high-watermark' ? allCommitted : before }),
     ({ beforeOffset }) =>
       beforeOffset === allCommitted ? 'high-watermark' : readOffset(beforeOffset),
   ),
   'MetadataRequest.topics': field<MetadataRequest['topics'], wire.MetadataRequest>(
+    ['scope', 'names'],
     (topics) =>
       typeof topics === 'string'
         ? { scope: scopes[topics] }
@@ -107,6 +115,7 @@ export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>
       scope === 'TOPIC_SCOPE_NAMED' ? names : scope === scopes.none ? 'none' : 'all',
   ),
   'CommittedPartition.offset': field<number | undefined, wire.CommittedPartition>(
+    ['offset'],
     (offset = noOffset) => ({ offset }),
     ({ offset }) => (offset === noOffset ? undefined : readOffset(offset)),
   ),
@@ -114,6 +123,7 @@ export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>
     FetchOffsetsRequest['partitions'],
     wire.FetchOffsetsRequest
   >(
+    ['all', 'partitions'],
     (partitions) => (partitions === 'all' ? { all: true } : { partitions }),
     ({ all, partitions }) =>
       all
@@ -123,6 +133,7 @@ export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>
           }),
   ),
   'FetchedOffset.committed': field<CommittedOffset | undefined, wire.FetchedOffset>(
+    ['offset', 'leaderEpoch', 'metadata'],
     (committed) => committed ?? {},
     ({ offset, leaderEpoch, metadata }) => {
       if (offset === undefined) return undefined
@@ -131,6 +142,7 @@ export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>
     },
   ),
   'ReassignmentWish.replicas': field<readonly NodeId[] | undefined, wire.ReassignmentWish>(
+    ['cancels', 'replicas'],
     (replicas) => (replicas === undefined ? { cancels: true } : { replicas }),
     ({ cancels, replicas }) => (cancels ? undefined : replicas.map(readNodeId)),
   ),
@@ -139,6 +151,7 @@ export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>
     readonly StreamsStatus[],
     wire.StreamsGroupHeartbeatResponse
   >(
+    ['statuses'],
     (statuses) => ({ statuses }),
     ({ statuses }) =>
       statuses.flatMap(({ type, detail }): StreamsStatus[] => {

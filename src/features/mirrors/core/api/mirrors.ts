@@ -41,7 +41,14 @@ export const startMirror = defineOperation({
   /** Starts mirroring a source, or changes the settings of its existing mirror. */
   request: shape({ settings: mirrorSettings }),
   /** The mirrored topics, and one message for each item that is not mirrored. */
-  response: shape({ sourceId: text, topics: list(text), problems: list(text) }),
+  response: shape({
+    /** Cluster ID of the source. */
+    sourceId: text,
+    /** The topics that are copied. */
+    topics: list(text),
+    /** Describes each item that is not mirrored or could not be checked. */
+    problems: list(text),
+  }),
   permission: altersCluster,
   audit: ({ request: { settings } }) => [
     onCluster('alter', `mirror of ${settings.topics} at ${settings.from}`),
@@ -62,13 +69,21 @@ export const alterMirror = defineOperation({
    * - `stop` ends all mirroring.
    */
   request: shape({
+    /** Cluster ID of the source. */
     sourceId: text,
+    /**
+     * promote (ends the mirror topics at their current offsets: wait for DescribeMirrors first), promote-now (also
+     * if the source is unavailable), restart or stop.
+     */
     action: enumOf(['promote', 'promote-now', 'restart', 'stop']),
-    /** If empty, all topics of the mirror. */
+    /** The topics to change. Empty: all topics of the mirror. */
     topics: list(text),
   }),
   /** The topics that the action was applied to. */
-  response: shape({ topics: list(text) }),
+  response: shape({
+    /** The affected topics. */
+    topics: list(text),
+  }),
   permission: altersCluster,
   audit: ({ request: { sourceId, action, topics } }) => [
     onCluster('alter', `mirror of ${sourceId}: ${[action, ...topics].join(' ')}`),
@@ -95,9 +110,11 @@ export type MirrorPartitionStatus = Value<typeof mirrorPartitionStatus>
 const topicStatus = shape({
   name: text,
   phase: mirrorTopicPhase,
+  /** The topic is compacted, so a lagging mirror may lack keys. */
   isCompacted: flag,
   /** The topic was promoted without a final sync of committed offsets. */
   areGroupsBehind: flag,
+  /** The topic's partitions, in order. */
   partitions: list(mirrorPartitionStatus),
   /** Absent until the promotion, and after a promotion that did not compare the topic with the source. */
   report: optional(promotionReport),
@@ -106,9 +123,12 @@ export type MirroredTopicStatus = Value<typeof topicStatus>
 
 /** A transaction that a promotion aborted in one partition although it is committed in another. */
 const tornTransaction = shape({
+  /** The producer ID at the source. */
   producerId,
+  /** The partition in which the transaction was aborted, as TOPIC-PARTITION. */
   abortedIn: text,
   firstOffset: offset,
+  /** A partition in which the transaction was committed, as TOPIC-PARTITION. */
   committedIn: text,
   /**
    * False if the commit may belong to the producer's previous transaction, because older producers keep their epoch.
@@ -150,25 +170,45 @@ export const describeMirrors = defineOperation({
    * Queries all leaders and the source, so that the status is current. With `findsTorn`, the leaders scan the ends of
    * their logs for torn transactions.
    */
-  request: shape({ findsTorn: flag }),
-  response: shape({ mirrors: list(mirrorStatus) }),
+  request: shape({
+    /**
+     * Also reports torn transactions: leaders scan their log tails for commits of transactions that a promotion
+     * aborted.
+     */
+    findsTorn: flag,
+  }),
+  response: shape({
+    /** The mirrors, by source cluster ID. */
+    mirrors: list(mirrorStatus),
+  }),
   permission: describesCluster,
 })
 export type DescribeMirrorsResponse = Value<typeof describeMirrors.response>
 
 /** A leader's report on one mirror partition. */
 const mirrorPartitionReport = shape({
+  /** ID of the topic in this cluster. */
   topicId,
   partition,
   leaderEpoch: epoch,
   highWatermark: offset,
+  /** The first offset that clients can read. */
   startOffset: offset,
   /** The source's leader epoch when the partition was compared with the source. */
   sourceEpoch: optional(integer),
+  /** Transactions without a marker. */
   openTransactionCount: count,
+  /** Why mirroring has stalled. */
   problem: optional(text),
   /** The transactions in the request's `aborted` list, by index, for which this partition has a commit marker. */
-  commits: list(shape({ index: count, isCertain: flag })),
+  commits: list(
+    shape({
+      /** Index of the transaction in the request. */
+      index: count,
+      /** False if the commit may belong to the producer's previous transaction. */
+      isCertain: flag,
+    }),
+  ),
 })
 export type MirrorPartitionReport = Value<typeof mirrorPartitionReport>
 
@@ -177,7 +217,9 @@ const localOffset = shape({
   groupId: text,
   topicId,
   partition,
+  /** The committed offset. */
   offset,
+  /** The metadata of the commit. */
   metadata: text,
   /** The offset that the mirror last committed. */
   mirroredOffset: optional(offset),
@@ -185,7 +227,13 @@ const localOffset = shape({
 export type LocalOffset = Value<typeof localOffset>
 
 /** The offsets in one partition of `__consumer_offsets`, and the token that the mirror's next commits to it must carry. */
-const offsetShard = shape({ partition, fence: text, offsets: list(localOffset) })
+const offsetShard = shape({
+  partition,
+  /** The token that the mirror's next commits must carry. */
+  fence: text,
+  /** The offsets on topics that are not promoted yet. */
+  offsets: list(localOffset),
+})
 export type OffsetShard = Value<typeof offsetShard>
 
 export const reportMirror = defineOperation({
@@ -197,15 +245,29 @@ export const reportMirror = defineOperation({
    * also returns its groups' offsets and fences earlier commits.
    */
   request: shape({
+    /** Cluster ID of the source. */
     sourceId: text,
+    /** The aborted transactions whose commit markers to search for. */
     aborted: list(unfinishedTransaction),
+    /**
+     * Also reads the offsets that the broker's groups have on the mirror's topics, and fences the mirror's earlier
+     * commits.
+     */
     fencesOffsets: optional(trueOrAbsent),
   }),
   /** `coordinator` is present only with `fencesOffsets`. */
   response: shape({
+    /** The mirror partitions that the broker leads. */
     copies: list(mirrorPartitionReport),
+    /** Describes each item that is not mirrored or could not be checked. */
     problems: list(text),
-    coordinator: optional(shape({ shards: list(offsetShard) })),
+    /** Only with `fencesOffsets`. */
+    coordinator: optional(
+      shape({
+        /** The partitions of __consumer_offsets that the broker leads and has loaded. */
+        shards: list(offsetShard),
+      }),
+    ),
   }),
   permission: isNode,
 })
@@ -215,8 +277,10 @@ export type ReportMirrorResponse = Value<typeof reportMirror.response>
 /** A topic found by a scan of the source. Kafka before 2.8 has no topic IDs. */
 const scannedTopic = shape({
   name: text,
+  /** The topic ID at the source. Kafka before 2.8 has no topic IDs. */
   sourceTopicId: optional(text),
   partitionCount: count,
+  /** The settings to copy. */
   configs: mirroredConfigs,
   /** The origins of the source's topic, if that is itself a restored or mirrored topic of Sluice. */
   origins: optional(text),
@@ -228,16 +292,34 @@ export const syncMirror = defineOperation({
   handledBy: 'active-controller',
   /** A broker reports a scan of the source to the controller. With `settings`, the request starts the mirror. */
   request: shape({
+    /** Cluster ID of the source. */
     sourceId: text,
+    /** Present if the request starts the mirror. */
     settings: optional(mirrorSettings),
+    /** The topics to copy. */
     topics: list(scannedTopic),
     /** Topics that match the mirror's pattern but whose settings are unreadable or unsafe. */
-    skipped: nonEmptyList(shape({ name: text, reason: text })),
-    /** Absent if the source did not return its ACLs. */
-    rights: optional(shape({ acls: list(acl) })),
+    skipped: nonEmptyList(
+      shape({
+        name: text,
+        /** Why it cannot be mirrored. */
+        reason: text,
+      }),
+    ),
+    /** The source's ACLs. Absent if the source did not report them. */
+    rights: optional(
+      shape({
+        /** The ACLs to copy. */
+        acls: list(acl),
+      }),
+    ),
+    /** The source's users. Absent if the source did not report them. */
     logins: optional(shape({ users: list(text) })),
   }),
-  response: shape({ problems: list(text) }),
+  response: shape({
+    /** Describes each item that is not mirrored or could not be checked. */
+    problems: list(text),
+  }),
   permission: isNode,
   audit: notAudited,
   acceptsAnyString: true,
@@ -253,13 +335,30 @@ export const noteCopies = defineOperation({
    * once all its partitions are sealed.
    */
   request: shape({
-    partitions: list(shape({ topicId, partition, leaderEpoch: epoch, copy: mirrorPartitionState })),
-    /** `sourceEnds` is indexed by partition, and is empty if the source did not report its end offsets. */
+    /** Updates from the partition leaders. */
+    partitions: list(
+      shape({
+        /** ID of the topic in this cluster. */
+        topicId,
+        partition,
+        leaderEpoch: epoch,
+        /** The full state of the mirror partition. */
+        copy: mirrorPartitionState,
+      }),
+    ),
+    /** Topics whose partitions are all sealed. */
     promoted: list(
       shape({
+        /** ID of the topic in this cluster. */
         topicId,
+        /** The source's end offsets, by partition. Empty if the source did not report them. */
         sourceEnds: list(offset),
+        /** The final sync of the groups' offsets failed. */
         areGroupsBehind: flag,
+        /**
+         * The differences that the broker found. The controller adds those of settings and ACLs. Absent: the source
+         * was unavailable.
+         */
         report: optional(promotionReport),
       }),
     ),
@@ -270,7 +369,10 @@ export const noteCopies = defineOperation({
    * Updates from a former leader, or based on an outdated version, are ignored. The metadata image shows which were
    * stored.
    */
-  response: shape({ storedCount: count }),
+  response: shape({
+    /** The number of updates that were stored. */
+    storedCount: count,
+  }),
   permission: isNode,
   audit: notAudited,
   acceptsAnyString: true,

@@ -27,10 +27,15 @@ export interface OffsetRange {
 
 const recordQuery = shape({
   partition,
-  /** From `packRanges`. */
+  /**
+   * Two zigzag varints for each range: its distance from the previous one, and its length. At most 1 MiB.
+   *
+   * From `packRanges`.
+   */
   ranges: copiedBytes,
-  /** Above 0, selects this many records instead of counting. */
+  /** From 1 to 2,000, selects this many records instead of counting. */
   selectCount: count,
+  /** Selects the newest records instead of the oldest. */
   selectsNewest: flag,
   /** A count fails instead of reading tiered data, or much of the log. */
   isQuick: optional(trueOrAbsent),
@@ -42,7 +47,7 @@ const recordResult = shape({
   status: enumOf(['exact', 'pending', 'failed'], 'failed'),
   /** The offsets that were found to hold no committed record. */
   emptyCount: count,
-  /** From `packRanges`. */
+  /** Encoded like the query's `ranges`. */
   selected: copiedBytes,
 })
 export type RecordResult = Value<typeof recordResult>
@@ -52,9 +57,18 @@ export const countRecords = defineOperation({
   handledBy: 'partition-leader',
   isRead: true,
   /** The leader reads its logs for at most `waitMsMax`. */
-  request: shape({ topicId, queries: list(recordQuery), waitMsMax: count }),
+  request: shape({
+    topicId,
+    /** The queries, which are started in this order. */
+    queries: list(recordQuery),
+    /** How long the leader may read its logs, up to 5 s. */
+    waitMsMax: count,
+  }),
   /** In the order of the queries. */
-  response: shape({ results: list(recordResult) }),
+  response: shape({
+    /** In the order of the queries. */
+    results: list(recordResult),
+  }),
   permission: isNode,
   // Only brokers send it, and they retry.
   addresses: undefined,

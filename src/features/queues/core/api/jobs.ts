@@ -42,20 +42,28 @@ export type StoredJobState = Value<typeof jobState>
 /** What a member says about the one record of an acknowledgement. On a `discard`, it marks a cancellation. */
 export const jobReport = shape({
   /** For a record of a retry topic: the job that it retries. `originId` is the topic ID within the job's ID. */
-  job: optional(shape({ topicId, partition, offset, originId: text })),
+  job: optional(
+    shape({
+      topicId,
+      partition,
+      offset,
+      /** The topic ID within the job's ID. */
+      originId: text,
+    }),
+  ),
   /** The job's attempts so far. Default: the record's delivery count. */
   attempts: optional(count),
-  /** Why the attempt failed. */
+  /** Why the attempt failed, in at most 1,024 characters. */
   failure: optional(text),
   /** With `accept`: the job is not complete, but continues in the retry topic after this delay. */
   delayMs: optional(count),
-  /** JSON. */
+  /** JSON of at most 1,024 bytes. */
   progress: optional(copiedBytes),
-  /** JSON. */
+  /** JSON of at most 65,536 bytes. */
   result: optional(copiedBytes),
-  /** Why the handler's result is missing. */
+  /** Why the result is missing, in at most 1,024 characters. */
   resultError: optional(text),
-  /** How long the job's status is kept. */
+  /** How long the job's status is kept, at most 366 days. Absent: 7 days. */
   retentionMs: optional(count),
   /** With `retry`: the record of the same topic in which the dead job continues. */
   successor: optional(shape({ partition, offset })),
@@ -75,6 +83,7 @@ export type JobChange = Value<typeof jobChange>
 
 /** What has happened to the jobs of a partition since its last save. */
 export const jobChanges = shape({
+  /** In the order in which they happened. */
   changes: list(jobChange),
   /** The leader had no capacity for changes below this offset. */
   droppedEnd: count,
@@ -89,6 +98,7 @@ const jobDescription = shape({
   /** The topic ID within the ID of the job at this position. */
   originId: text,
   state: jobState,
+  /** Attempts so far, including a running one. */
   attempts: count,
   /** For an unfinished job: the last attempt that a worker has reported. Later deliveries may not have started. */
   reportedAttempts: optional(count),
@@ -98,13 +108,17 @@ const jobDescription = shape({
   isUnread: optional(trueOrAbsent),
   /** The state is unknown, and statuses up to this offset were evicted within their retention. */
   isEvicted: optional(trueOrAbsent),
+  /** Why the last failed attempt failed. */
   lastError: optional(text),
-  /** In ms since the Unix epoch, like `finishedAtMs`. */
+  /** When a retrying job is due, in ms since the Unix epoch. */
   nextAttemptAtMs: optional(count),
+  /** When the job ended, in ms since the Unix epoch. */
   finishedAtMs: optional(count),
+  /** The last reported progress. */
   progress: optional(copiedBytes),
-  /** Omitted from a listing. */
+  /** The reported result. A listing omits it. */
   result: optional(copiedBytes),
+  /** Why the result is missing. */
   resultError: optional(text),
   /** The state in which a cancelled job was cancelled. */
   cancelledIn: optional(jobState),
@@ -117,17 +131,29 @@ export type JobDescription = Value<typeof jobDescription>
 
 /** Offsets without a job, such as transaction markers, may count as jobs except in the response's `exactStates`. */
 const offsetCounts = shape({
+  /** The waiting jobs. */
   waiting: count,
+  /** The running jobs. */
   running: count,
+  /** The retrying jobs. */
   retrying: count,
+  /** The completed jobs. */
   completed: count,
+  /** The dead jobs. */
   dead: count,
+  /** The cancelled jobs. */
   cancelled: count,
 })
 export type OffsetCounts = Value<typeof offsetCounts>
 
 /** The jobs from `first` to `last` of one partition, inclusive. */
-export const jobRange = shape({ partition, first: offset, last: offset })
+export const jobRange = shape({
+  partition,
+  /** The first offset. */
+  first: offset,
+  /** The last offset, inclusive. */
+  last: offset,
+})
 export type JobRange = Value<typeof jobRange>
 
 const jobBounds = shape({ partition, startOffset: offset, endOffset: offset })
@@ -135,11 +161,15 @@ export type JobBounds = Value<typeof jobBounds>
 
 const jobListing = shape({
   state: jobState,
+  /** Maximum number of jobs. */
   countMax: count,
   partitions: nonEmptyList(jobBounds),
   /** Also counts the offsets in every state. With `exactStates`, it only counts. */
   wantsCounts: optional(trueOrAbsent),
-  /** The states whose offsets the partition leaders should check. A list supports `listedByLeaders`. */
+  /**
+   * The states in which offsets without a committed record are left out. A list supports waiting, completed and
+   * cancelled.
+   */
   exactStates: nonEmptyList(jobState),
   /** Leaves the counts of all states but `waiting` incomplete, which is cheaper. */
   isWaitingOnly: optional(trueOrAbsent),
@@ -152,7 +182,12 @@ export type JobListing = Value<typeof jobListing>
 export const listedByLeaders: readonly StoredJobState[] = ['waiting', 'completed', 'cancelled']
 
 /** The offsets of a partition that are in a state if they hold a job. `ranges` is from `packRanges`. */
-const inferredJobs = shape({ partition, state: jobState, ranges: copiedBytes })
+const inferredJobs = shape({
+  partition,
+  state: jobState,
+  /** Encoded like the `ranges` of a record query. */
+  ranges: copiedBytes,
+})
 export type InferredJobs = Value<typeof inferredJobs>
 
 /** Both the request of a client, which any broker takes, and its forwarded form, `read-jobs`. */
@@ -171,7 +206,9 @@ export const describeJobs = defineOperation({
   }),
   /** For `jobs`, the results of a non-empty prefix. The caller sends another request for the rest. */
   response: shape({
+    /** The listed jobs, or a non-empty prefix of the requested ones. */
     jobs: list(jobDescription),
+    /** Set if the listing requests them. */
     counts: optional(offsetCounts),
     /** Those of the listing's `exactStates` that were checked completely. */
     exactStates: nonEmptyList(jobState),
@@ -180,7 +217,13 @@ export const describeJobs = defineOperation({
     /** The offsets that the check has removed from `counts`. */
     emptyCount: optional(count),
     /** From the share coordinator, for `exactStates`: the offsets to check. `jobs` then omits them. */
-    inferred: optional(shape({ entries: list(inferredJobs) })),
+    inferred: optional(
+      shape({
+        /** One entry for each partition and state. */
+        entries: list(inferredJobs),
+      }),
+    ),
+    /** The result for `unfinishedBefore`. */
     unfinished: nonEmptyList(jobRange),
     /** The topic's partition count when the group started to read it, if that is known. */
     firstPartitionCount: optional(count),

@@ -90,26 +90,38 @@ export const scheduledCountMax = 1000
 
 const scheduledTopicCounts = shape({
   topic: text,
+  /** Records that are not due yet. */
   waitingCount: count,
+  /** Records that could not be delivered. */
   deadCount: count,
 })
 export type ScheduledTopicCounts = Value<typeof scheduledTopicCounts>
 
 const scheduledEntry = shape({
+  /** The record's offset in its partition of __scheduled. */
   id: offset,
   /** The destination partition. */
   partition,
   /** When the record is due, or when it was dead-lettered, in ms since the Unix epoch. */
   atMs: count,
+  /** The principal that sent the record. */
   principal: text,
   /** Why the record was dead-lettered. */
   reason: optional(text),
-  /** The key and value are truncated to 1024 bytes. */
+  /** The first 1024 bytes of its key. */
   key: optional(copiedBytes),
+  /** The first 1024 bytes of its value. */
   value: optional(copiedBytes),
+  /** Length of the whole value. */
   valueBytes: count,
+  /** The ID that the sender chose. */
   deduplicationId: optional(text),
-  /** The result of `retryQueueOf` for the record. */
+  /**
+   * "TOPIC GROUP" of the queue whose retry this is. Empty if the record is not a retry, and absent if that is
+   * unknown.
+   *
+   * The result of `retryQueueOf`.
+   */
   retryQueue: optional(text),
 })
 export type ScheduledEntry = Value<typeof scheduledEntry>
@@ -123,12 +135,26 @@ export const listScheduled = defineOperation({
     partition,
     /** The destination topic whose records to list. If absent, only the counts are returned. */
     topic: optional(text),
+    /** Lists dead-letter records instead of pending records. */
     isDead: flag,
+    /** Maximum number of records to return, capped at 1000. */
     countMax: count,
     /** Pagination cursor: the list resumes after this dead-letter record. */
-    after: optional(shape({ atMs: count, id: offset })),
+    after: optional(
+      shape({
+        /** The `atMs` of the last record listed. */
+        atMs: count,
+        /** The ID of the last record listed. */
+        id: offset,
+      }),
+    ),
   }),
-  response: shape({ topics: list(scheduledTopicCounts), entries: list(scheduledEntry) }),
+  response: shape({
+    /** Every topic that the caller may describe and for which records are kept. */
+    topics: list(scheduledTopicCounts),
+    /** Records of the requested topic, earliest first. */
+    entries: list(scheduledEntry),
+  }),
   permission: (access, request) => {
     const { topic: name } = request
     const denial =
@@ -179,7 +205,10 @@ export const describeScheduled = defineOperation({
   isRead: true,
   request: shape({
     partition,
-    /** Records for other topics are `unknown`. */
+    /**
+     * The topic of the records. Records for other topics are `unknown`. The caller must have sent them, or have
+     * Read on the topic.
+     */
     topic: text,
     ids: list(offset),
     /** Describes the record that has this deduplication ID instead, and returns its ID as `originalId`. */
@@ -193,6 +222,7 @@ export const describeScheduled = defineOperation({
   }),
   /** Results for the first `scheduledCountMax` of `ids`. */
   response: shape({
+    /** Results for the first 1000 IDs, in request order. */
     outcomes: list(scheduledOutcome),
     /** Whether a share group that is ordered by key reads the topic, or may. */
     isOrdered: optional(flag),
@@ -222,9 +252,15 @@ export const changeScheduled = defineOperation({
     ids: list(offset),
     /** Records for other topics are treated as not found. */
     topic: optional(text),
-    /** Skips records that may already have been delivered. `cancel` returns UNKNOWN_OUTCOME for them. */
+    /**
+     * Skips records that may already have been delivered. `cancel` returns UNKNOWN_OUTCOME for them. Without it,
+     * they are deleted or retried like any other dead-letter record.
+     */
     skipsInDoubt: optional(flag),
-    /** Selects the pending record of `topic` with this deduplication ID, instead of `ids`. The response has one result. */
+    /**
+     * Selects the pending record of the topic with this deduplication ID, instead of ids. The response has one
+     * result. The partition is that of a schedule with this name.
+     */
     deduplicationId: optional(text),
     /**
      * Instead, ends the deduplication windows of the records that were delivered to these offsets of `topic`. The
@@ -235,7 +271,10 @@ export const changeScheduled = defineOperation({
     soleGroupId: optional(text),
   }),
   /** Results for a non-empty prefix of `ids`. The caller sends another request for the rest. */
-  response: shape({ changes: list(scheduledChange) }),
+  response: shape({
+    /** Results for a non-empty prefix of the IDs. The caller sends another request for the rest. */
+    changes: list(scheduledChange),
+  }),
   // Only the leader knows the target topic of each record, so it authorizes the changes (`entry-validator.ts`).
   permission: describesScheduled,
   addresses: scheduledPartition,

@@ -48,13 +48,21 @@ const expressionLengthMax = 255
 const epochMsMax = 7_258_118_400_000
 
 const timingFields = {
+  /** A cron expression with five fields, or six with seconds first. Absent for an interval. */
   cron: optional(text),
+  /** The IANA time zone of the cron expression. Default: UTC. */
   timeZone: optional(text),
+  /** The interval, at least 1000. Absent for a cron expression. */
   everyMs: optional(count),
+  /** How late a missed occurrence may be and still get its own record. Default: 366 days. */
   catchUpMs: optional(count),
+  /** No occurrence is before this time. That of an interval is the first. */
   startAtMs: optional(count),
+  /** No occurrence is after this time. */
   endAtMs: optional(count),
+  /** The schedule ends after this many occurrences have produced a record. */
   countMax: optional(count),
+  /** A share group. An occurrence is skipped while the schedule's latest record is unfinished in that group. */
   skipIfUnfinishedIn: optional(text),
 }
 type TimingName = keyof typeof timingFields
@@ -72,9 +80,18 @@ export function timingIn(source: {
 
 const scheduleDefinition = shape({
   ...timingFields,
+  /** The key of each record. */
   key: optional(copiedBytes),
+  /** The value of each record. */
   value: optional(copiedBytes),
-  headers: list(shape({ header: text, value: optional(copiedBytes) })),
+  /** The headers of each record. */
+  headers: list(
+    shape({
+      header: text,
+      /** Its value. Absent: null. */
+      value: optional(copiedBytes),
+    }),
+  ),
 })
 export type ScheduleDefinition = Value<typeof scheduleDefinition>
 
@@ -113,9 +130,12 @@ function limitsProblem(timing: Parameters<typeof timingProblem>[0]): string | un
 }
 
 const scheduleDescription = shape({
+  /** The topic that receives the records. */
   topic: text,
+  /** The name of the schedule, which is unique within its topic. */
   schedule: text,
   ...timingFields,
+  /** How late a missed occurrence may be and still get its own record. */
   catchUpMs: count,
   isPaused: flag,
   /** The schedule has reached `endAtMs` or `countMax`. */
@@ -124,15 +144,19 @@ const scheduleDescription = shape({
   count: optional(count),
   /** With `skipIfUnfinishedIn`: the occurrences that were skipped since the latest record. */
   skippedCount: optional(count),
-  /** Absent while the schedule is paused, and once it has ended. */
+  /** The time of the next occurrence. Absent while the schedule is paused, and once it has ended. */
   nextAtMs: optional(count),
+  /** The time of the latest occurrence that produced a record. */
   lastAtMs: optional(count),
+  /** The owner, with whose ACLs the records are written. */
   principal: text,
   /** Why the schedule is not delivering now, or would not if it were resumed. */
   problem: optional(text),
-  /** The key and value are listed only for a single topic, truncated to 1024 bytes. */
+  /** The first 1024 bytes of the key. Only in the list of one topic. */
   key: optional(copiedBytes),
+  /** The first 1024 bytes of the value. Only in the list of one topic. */
   value: optional(copiedBytes),
+  /** Length of the whole value. */
   valueBytes: count,
   /** Only in the response to a request for one schedule. */
   definition: optional(scheduleDefinition),
@@ -146,12 +170,17 @@ export const listSchedules = defineOperation({
   handledBy: 'partition-leader',
   isRead: true,
   request: shape({
+    /** The partition of __scheduled. */
     partition,
+    /** Lists only this topic's schedules, with their keys and values. Needs read permission on the topic. */
     topic: optional(text),
     /** With `topic`: lists only this schedule, with its definition. */
     schedule: optional(text),
   }),
-  response: shape({ schedules: list(scheduleDescription) }),
+  response: shape({
+    /** The schedules of the topics that the caller may describe. */
+    schedules: list(scheduleDescription),
+  }),
   permission: (access, request) => {
     const { topic: name } = request
     if (name !== undefined) return access.denial('read', { type: 'topic', name })
@@ -175,27 +204,37 @@ export const changeSchedule = defineOperation({
   service: 'Scheduled',
   handledBy: 'partition-leader',
   request: shape({
+    /** The partition of __scheduled to which Kafka's default partitioner assigns the key TOPIC/SCHEDULE. */
     partition,
     action: enumOf(['upsert', 'pause', 'resume', 'remove', 'run']),
+    /** The topic that receives the records. */
     topic: text,
     schedule: text,
     /** Required for `upsert`. */
     definition: optional(scheduleDefinition),
-    /** Required for `run`. It is the same in every attempt of one run. */
+    /** Required for a run: a random number below 2^53, which is the same in every attempt of that run. */
     runId: optional(count),
     /** A broker whose metadata is older than this offset returns a retriable error. */
     metadataOffset: integer,
+    /** Returns the result without applying the change. */
     validateOnly: flag,
     /** The client for which a node forwards the request. Ignored unless the caller may act as a node. */
-    onBehalfOf: optional(shape({ principal: text, peer: text })),
+    onBehalfOf: optional(
+      shape({
+        principal: text,
+        /** The client's address. */
+        peer: text,
+      }),
+    ),
   }),
   response: shape({
+    /** The effect of the change. */
     outcome: enumOf(['created', 'updated', 'unchanged', 'removed', 'missing']),
     /** The schedule after the change. Absent if it does not exist. */
     description: optional(scheduleDescription),
     /** The former owner, if the change gives the schedule a new one. */
     previousPrincipal: optional(text),
-    /** For `run`: the time in the record's header. */
+    /** For a run: the time in the record's sluice-schedule-time header. */
     runAtMs: optional(count),
   }),
   // The leader also checks that the caller may change a schedule that another principal owns.

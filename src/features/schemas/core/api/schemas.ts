@@ -70,7 +70,7 @@ const reference = shape({
   name: text,
   /** The subject of the referenced schema. */
   subject: text,
-  /** The version of the referenced schema within its subject. */
+  /** The version of the subject. -1: the latest. */
   version,
 })
 /**
@@ -83,7 +83,7 @@ export type SchemaReference = Value<typeof reference>
 const schemaText = shape({
   /** The format of the schema. */
   type: enumOf(schemaTypes),
-  /** The schema definition. */
+  /** The schema's text. Protobuf may also be a FileDescriptorProto in base64. */
   text,
   /** The registered schemas that define the types which this one uses. */
   references: list(reference),
@@ -111,13 +111,13 @@ export type SchemaImport = Value<typeof schemaImport>
 const subjectVersion = shape({
   /** The subject name, such as `orders-value`. */
   subject: text,
-  /** The version within the subject. */
+  /** The version, starting at 1. */
   version,
   /** The cluster-wide schema ID, which serialized records contain. */
   id,
   /** Soft-deleted: records with its schema ID can still be read. */
   isDeleted: flag,
-  /** The schema text is empty unless it was requested. */
+  /** The schema. In a list, its text is empty unless `withTexts` is set. */
   schema: schemaText,
 })
 /**
@@ -165,12 +165,16 @@ const registryApis = {
       subject: text,
       schema: schemaText,
       normalize,
-      /** Allowed only in IMPORT mode. */
+      /** An explicit schema ID. Allowed only in IMPORT mode. */
       id: optional(id),
+      /** An explicit version. */
       version: optional(version),
       isPassedOn,
     }),
-    response: shape({ registered: subjectVersion }),
+    response: shape({
+      /** The schema's version and ID. */
+      registered: subjectVersion,
+    }),
     // A caller that chooses its own ID could exhaust the ID space for all subjects.
     permission: (access, request) =>
       request.id === undefined
@@ -183,8 +187,18 @@ const registryApis = {
     service: 'Schemas',
     handledBy: 'any-broker',
     isRead: true,
-    request: shape({ subject: text, schema: schemaText, normalize, withDeleted: flag, isPassedOn }),
-    response: shape({ found: subjectVersion }),
+    request: shape({
+      subject: text,
+      schema: schemaText,
+      normalize,
+      /** Includes soft-deleted versions. */
+      withDeleted: flag,
+      isPassedOn,
+    }),
+    response: shape({
+      /** The schema's version and ID. */
+      found: subjectVersion,
+    }),
     permission: (access, request) =>
       describesSubject(access, request) ?? describesReferences(access, request),
   }),
@@ -193,8 +207,22 @@ const registryApis = {
     handledBy: 'any-broker',
     isRead: true,
     /** Without `version`, checks against the same versions as a registration would. */
-    request: shape({ subject: text, schema: schemaText, version: optional(version), isPassedOn }),
-    response: shape({ compatibility: enumOf(compatibilityLevels), problems: list(text) }),
+    request: shape({
+      subject: text,
+      schema: schemaText,
+      /**
+       * The version to check against. -1: the latest. Absent: the versions that the subject's compatibility level
+       * requires.
+       */
+      version: optional(version),
+      isPassedOn,
+    }),
+    response: shape({
+      /** The compatibility level that was checked. */
+      compatibility: enumOf(compatibilityLevels),
+      /** Descriptions of the incompatible fields. Empty if the schema is compatible. */
+      problems: list(text),
+    }),
     permission: (access, request) =>
       describesSubject(access, request) ?? describesReferences(access, request),
   }),
@@ -203,9 +231,20 @@ const registryApis = {
     handledBy: 'any-broker',
     isRead: true,
     /** `subject` matters only if another registry assigned the same ID to two schemas. */
-    request: shape({ id, subject: optional(text), asDescriptors, isPassedOn }),
+    request: shape({
+      id,
+      /** Disambiguates an ID that another registry assigned to two schemas. */
+      subject: optional(text),
+      asDescriptors,
+      isPassedOn,
+    }),
     /** `imports` is in dependency order: each schema follows the schemas that it imports. */
-    response: shape({ schema: schemaText, imports: list(schemaImport) }),
+    response: shape({
+      /** The schema's text and references. */
+      schema: schemaText,
+      /** All referenced schemas, each listed after its own imports. */
+      imports: list(schemaImport),
+    }),
     permission: usesTopics,
   }),
   'list-schemas': defineOperation({
@@ -214,20 +253,30 @@ const registryApis = {
     isRead: true,
     /** Lists the versions that match all given filters. */
     request: shape({
+      /** Only this subject. */
       subject: optional(text),
-      /** A version of `subject`. */
+      /** Only this version of `subject`; -1: the latest. */
       version: optional(version),
+      /** Only subjects with this prefix. */
       subjectPrefix: optional(text),
+      /** Only versions with this ID. */
       id: optional(id),
       /** Lists the versions that reference that version instead. */
       isReferring: optional(trueOrAbsent),
+      /** Only the latest version of each subject. */
       isLatestOnly: optional(trueOrAbsent),
+      /** Includes soft-deleted versions. */
       withDeleted: optional(trueOrAbsent),
+      /** Includes the schema texts. */
       withTexts: optional(trueOrAbsent),
+      /** Returns Protobuf schemas as base64-encoded descriptors. */
       asDescriptors: optional(trueOrAbsent),
       isPassedOn,
     }),
-    response: shape({ versions: list(subjectVersion) }),
+    response: shape({
+      /** Sorted by subject and version. */
+      versions: list(subjectVersion),
+    }),
     permission: (access, request) =>
       describesSubject(access, request) ?? {
         request,
@@ -245,7 +294,14 @@ const registryApis = {
     service: 'Schemas',
     handledBy: 'any-broker',
     /** Without `version`, deletes all versions of the subject. */
-    request: shape({ subject: text, version: optional(version), isPermanent: flag, isPassedOn }),
+    request: shape({
+      subject: text,
+      /** The version to delete. -1: the latest. Absent: all versions. */
+      version: optional(version),
+      /** Permanently deletes soft-deleted versions. Records with their IDs can no longer be read. */
+      isPermanent: flag,
+      isPassedOn,
+    }),
     response: shape({ versions: list(version) }),
     // A `SCHEMA_IS_REFERENCED` error names another subject, which only a caller with Alter on the cluster may see.
     permission: (access, request) => {
@@ -271,13 +327,21 @@ const registryApis = {
     service: 'Schemas',
     handledBy: 'any-broker',
     isRead: true,
-    request: shape({ subject: optional(text), isPassedOn }),
+    request: shape({
+      /** The subject. Absent: the global settings. */
+      subject: optional(text),
+      isPassedOn,
+    }),
     response: shape({
+      /** The explicitly configured settings. */
       own: settings,
+      /** The effective settings. */
       inForce: settings,
       /** Only without a subject: problems found in the records that another registry wrote. */
       findings: list(text),
+      /** Subjects with a version that is not deleted. */
       subjectCount: count,
+      /** IDs that have a schema. */
       schemaCount: count,
     }),
     permission: (access, request) =>
@@ -299,6 +363,7 @@ const registryApis = {
     handledBy: 'any-broker',
     isIdempotent: true,
     request: shape({
+      /** The subject. Absent: the global settings. */
       subject: optional(text),
       settings,
       /** Cleared before `settings` is applied. `config` covers `compatibility` and `normalize`. */
@@ -331,8 +396,14 @@ export const schemaApis = {
     handledBy: 'active-controller',
     viaBrokers: true,
     isIdempotent: true,
-    request: shape({ isUndone: flag }),
-    response: shape({ isOn: flag }),
+    request: shape({
+      /** Disables the registry: `_schemas` becomes an ordinary topic. */
+      isUndone: flag,
+    }),
+    response: shape({
+      /** Whether the registry is enabled. */
+      isOn: flag,
+    }),
     permission: altersCluster,
     audit: ({ request: { isUndone } }) => [
       onCluster('alter', `schema registry ${isUndone ? 'off' : 'on'}`),

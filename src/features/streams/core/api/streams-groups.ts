@@ -37,13 +37,15 @@ export const streamsGroupHeartbeat = defineOperation({
   handledBy: 'group-coordinator',
   request: shape({
     ...memberHeartbeat.fields,
-    /** Present when the member joins. */
+    /** The topology of the application. Present when the member joins. */
     topology: optional(topologySpec),
     /** All tasks that the member owns. Present and empty when it joins, and present whenever they have changed. */
     owned: optional(taskSets),
     /** Shared by all members of one process. A process never has more than one replica of a task. */
     processId: optional(text),
+    /** The process's endpoint for interactive queries. */
     endpoint: optional(userEndpoint),
+    /** Tags that describe the process, such as its zone. */
     clientTags: optional(dictionary(text)),
     /** The progress of the member's state stores, including stores on its disk whose tasks run elsewhere. */
     taskOffsets: optional(list(taskOffset)),
@@ -55,16 +57,23 @@ export const streamsGroupHeartbeat = defineOperation({
     isShutdown: optional(flag),
     /** As in Kafka, owned tasks must exist in the topology, and a member that rejoins causes no new assignment. */
     isKafkaClient: kafkaOnly(trueOrAbsent),
-    /** Maximum time that the coordinator may delay the response, as in consumer groups. */
+    /**
+     * Maximum time that the response may wait for a change that affects the member. Meanwhile the open connection
+     * keeps the session alive.
+     */
     waitMsMax: optional(count),
-    /** Sequence number of the heartbeat, as in consumer groups. */
+    /** Sequence number of the member's heartbeats. One that arrives after a newer one is rejected. */
     reportNumber: optional(count),
-    /** The last `repeatFor` that the member received, as in consumer groups. */
+    /**
+     * The last `repeatFor` received, or 0 before the first. Absent: the member is never asked to repeat a
+     * heartbeat.
+     */
     coordinatorEpoch: optional(count),
   }),
   /** The member's epoch, and its assignment if that has changed. */
   response: shape({
     memberId: text,
+    /** The member's epoch, for the next heartbeat and for commits. */
     memberEpoch: integer,
     /** Delay before the next heartbeat. It is 0 after a long poll. */
     heartbeatIntervalMs: count,
@@ -76,7 +85,7 @@ export const streamsGroupHeartbeat = defineOperation({
     /** Time without a heartbeat after which the member's tasks are reassigned. */
     sessionTimeoutMs: optional(count),
     /**
-     * If set, the heartbeat was not processed and must be rebuilt for this coordinator epoch, as in consumer groups.
+     * The heartbeat had no effect; ignore the other fields. Send a new one with this value as `coordinatorEpoch`.
      */
     repeatFor: optional(count),
   }),

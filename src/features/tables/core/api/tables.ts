@@ -31,7 +31,7 @@ export function topicOfTable(name: string): string {
 }
 
 const tableName = shape({
-  /** The topic's name, or `TOPIC@TOPIC-ID` once the topic is deleted. */
+  /** Name of the table: its topic's name, or `TOPIC@TOPIC-ID` once the topic is deleted. */
   name: text,
   /** Name of the topic. */
   topic: text,
@@ -52,7 +52,10 @@ const tablePartition = shape({
   nextOffset: optional(offset),
   /** The partition's last stable offset. Absent if its leader did not respond, or the topic is deleted. */
   endOffset: optional(offset),
-  /** `diverged`: the log lost records that the table has. `invalid`: the record at `nextOffset` cannot be converted. */
+  /**
+   * Absent unless the partition is paused. `diverged`: the log lost records that the table has. `invalid`: the
+   * record at `nextOffset` cannot be converted.
+   */
   pause: optional(enumOf(['diverged', 'invalid'])),
 })
 /**
@@ -143,18 +146,44 @@ const tableDescription = shape({
  */
 export type TableDescription = Value<typeof tableDescription>
 
-const writerStatus = shape({ state: tableState, reason: optional(text), lagMs: optional(count) })
+const writerStatus = shape({
+  state: tableState,
+  /** Why the table is paused or failing, and what to do. */
+  reason: optional(text),
+  /** Time since the table last had all committed records. Absent if unknown. */
+  lagMs: optional(count),
+})
 export type WriterStatus = Value<typeof writerStatus>
 
 /** The rows that have one of the keys, or one of the offsets. */
 const erasedRows = shape({
+  /** The bytes of at most 1,000 keys. */
   keys: list(copiedBytes),
-  offsets: optional(shape({ partition, first: offset, last: offset })),
+  /** Absent to select by key only. */
+  offsets: optional(
+    shape({
+      partition,
+      /** The first offset. */
+      first: offset,
+      /** The last offset, inclusive. */
+      last: offset,
+    }),
+  ),
 })
 
 /** The arguments of `erase` and `rebuild`. */
-const commandArguments = { rows: optional(erasedRows), resetsColumns: optional(trueOrAbsent) }
-const commandResult = { isChanged: flag, erasedRowCount: optional(count) }
+const commandArguments = {
+  /** The rows to erase. */
+  rows: optional(erasedRows),
+  /** A rebuild derives its columns again, and gets a new UUID. */
+  resetsColumns: optional(trueOrAbsent),
+}
+const commandResult = {
+  /** False after `flush`, and after `resume` if nothing was paused. */
+  isChanged: flag,
+  /** The rows that an erasure removed. */
+  erasedRowCount: optional(count),
+}
 
 /** A rebuild deletes the rows whose records the topic no longer has. */
 export const tableActionOperations = {
@@ -173,7 +202,10 @@ export const tableApis = {
     handledBy: 'any-broker',
     isRead: true,
     request: shape({}),
-    response: shape({ tables: list(tableName) }),
+    response: shape({
+      /** The tables, ordered by name. */
+      tables: list(tableName),
+    }),
     permission: (access, request) => ({
       request,
       complete: (response) => ({ tables: visible(access, response?.tables) }),
@@ -184,8 +216,14 @@ export const tableApis = {
     handledBy: 'any-broker',
     isRead: true,
     /** Without a name, describes all tables, including those that are enabled and not written yet. */
-    request: shape({ name: optional(text) }),
-    response: shape({ tables: list(tableDescription) }),
+    request: shape({
+      /** Name of the table. Absent: all tables, including those that are enabled and not written yet. */
+      name: optional(text),
+    }),
+    response: shape({
+      /** The tables, ordered by name. */
+      tables: list(tableDescription),
+    }),
     permission: (access, request) =>
       request.name === undefined
         ? { request, complete: (response) => ({ tables: visible(access, response?.tables) }) }
@@ -198,7 +236,12 @@ export const tableApis = {
     isRead: true,
     request: shape({ name: text }),
     /** `metadata` is the JSON text of the file at `metadataLocation`. */
-    response: shape({ metadataLocation: text, metadata: text }),
+    response: shape({
+      /** The URL of the file. */
+      metadataLocation: text,
+      /** Its contents, as JSON. */
+      metadata: text,
+    }),
     permission: (access, { name }) =>
       access.denial('read', { type: 'topic', name: topicOfTable(name) }),
   }),

@@ -23,8 +23,11 @@ import { defineOperation } from '../../../../protocol/core/api/operation.ts'
 export const partitionCopy = shape({
   topicId,
   partition,
+  /** The log start offset. */
   start: offset,
+  /** The offset after the last record. */
   end: offset,
+  /** Size of the batches. */
   bytes: count,
   /** The name of the manifest that lists the objects. Absent if there are no records. */
   manifest: optional(text),
@@ -38,6 +41,7 @@ export const backupStep = defineOperation({
   handledBy: 'any-broker',
   /** Performs one step of an attempt. A broker accepts the steps of its latest attempt, once each and in order. */
   request: shape({
+    /** Unique for each attempt. */
     attemptId: text,
     /** `upload` is repeated until it has a result. `abort` ends the attempt at any step. */
     step: enumOf([
@@ -50,6 +54,7 @@ export const backupStep = defineOperation({
       'resume',
       'upload',
     ]),
+    /** ID of the series of restore points. */
     seriesId: text,
     /** The number that the restore point will have in its series. */
     sequence: count,
@@ -70,7 +75,14 @@ export const backupStep = defineOperation({
     /** Only for `resume`, if shards are skipped: the partitions in which a transaction was open or ended during the cut. */
     transactional: nonEmptyList(partitionId),
     /** Only for `upload`, once it has finished. `groups` names the document with offsets and share states. */
-    uploaded: optional(shape({ partitions: list(partitionCopy), groups: text })),
+    uploaded: optional(
+      shape({
+        /** The partitions that the broker leads. */
+        partitions: list(partitionCopy),
+        /** Name of the document with the committed offsets and share states. */
+        groups: text,
+      }),
+    ),
   }),
   permission: isNode,
   audit: notAudited,

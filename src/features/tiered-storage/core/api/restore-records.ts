@@ -35,7 +35,10 @@ export const restoreRecords = defineOperation({
     finalStart: optional(offset),
   }),
   /** The leader responds once all records below `endOffset` are committed. */
-  response: shape({ endOffset: offset }),
+  response: shape({
+    /** Offset after the last record of the partition. */
+    endOffset: offset,
+  }),
   // Only a topic that was created for a restore accepts these records, and its producer state is discarded when the
   // restore ends. Entries of `__scheduled` are delivered with the permissions of the sender that they name, so writing
   // them requires Alter on the cluster.

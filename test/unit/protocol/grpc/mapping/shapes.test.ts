@@ -25,26 +25,20 @@ const typesOfKinds: Readonly<Partial<Record<Kind['is'], readonly string[]>>> = {
   'error-code': ['Refusal'],
 }
 
-/** Protobuf fields that represent a differently named field of the shape. */
-const substituteFields: Readonly<Record<string, readonly string[]>> = {
-  MetadataRequest: ['scope', 'names'],
-  ListOffsetsRequest: ['questions'],
-  OffsetForLeaderEpochRequest: ['questions'],
-  OffsetQuestion: ['position', 'atTimeMs'],
-  PartitionDeletion: ['beforeOffset'],
-  ReassignmentWish: ['cancels'],
-  ChangeScheduledRequest: ['sparesDoubtful'],
-  InitProducerIdResponse: ['identity'],
-  FetchedOffset: ['offset', 'leaderEpoch', 'metadata'],
-}
-
 /** Returns a description of each difference between a shape and its message. */
 function mismatches(kind: Kind, name: string, types: WireTypes): readonly string[] {
   const fields = types[name]?.fields
   if (kind.is !== 'shape' || fields === undefined) return [`${name} is not a message with a shape`]
   const sent = Object.entries(kind.fields).filter(([, each]) => !('isKafkaOnly' in each))
   const names = new Set(sent.map(([key]) => key))
-  const known = new Set([...names, ...(substituteFields[name] ?? [])])
+  const known = new Set(
+    sent.flatMap(([key]) => {
+      const override = fieldOverrides[`${name}.${key}`]
+      return override !== undefined && 'write' in override
+        ? override.wireFields
+        : (override?.name ?? key)
+    }),
+  )
   // An optional list has a sibling `all` flag.
   if (names.has('partitions') || names.has('topics') || names.has('names')) known.add('all')
   const unknown = Object.keys(fields).filter((key) => !known.has(key))
