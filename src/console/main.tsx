@@ -7,24 +7,12 @@ import { apiErrorOf, accessError, logIn, logOut, node } from './api.ts'
 import { Access } from './pages/access.tsx'
 import { Broker } from './pages/broker.tsx'
 import { Brokers } from './pages/brokers.tsx'
-import { Connectors } from '../features/postgres/console/connectors.tsx'
 import { Login } from './pages/login.tsx'
 import { Group } from './pages/group.tsx'
 import { Groups } from './pages/groups.tsx'
-import { Jobs } from '../features/queues/console/jobs.tsx'
-import { Mirrors } from '../features/mirrors/console/mirrors.tsx'
 import { Overview } from './pages/overview.tsx'
-import { Queues } from '../features/queues/console/queues.tsx'
 import { Quorum } from './pages/quorum.tsx'
-import { Schedule } from '../features/queues/console/schedule.tsx'
-import { Schedules } from '../features/queues/console/schedules.tsx'
 import { Clients } from './pages/clients.tsx'
-import { Schemas } from '../features/schemas/console/schemas.tsx'
-import { Streams } from '../features/streams/console/streams.tsx'
-import { Subject } from '../features/schemas/console/subject.tsx'
-import { TieredStorage } from './pages/storage.tsx'
-import { IcebergTable } from '../features/tables/console/table.tsx'
-import { Tables } from '../features/tables/console/tables.tsx'
 import { Topic } from './pages/topic.tsx'
 import { Topics } from './pages/topics.tsx'
 import { Transactions } from './pages/transactions.tsx'
@@ -35,40 +23,64 @@ import { Menu } from './components/menu.tsx'
 import { NodeWarning } from './components/node-warning.tsx'
 import { escapeControls } from './format.ts'
 import { route } from './route.ts'
+import { consoleFeatures } from '../features/console.tsx'
+import { Features, type Page } from './console-feature.ts'
 
-/** The pages in menu order, keyed by the first segment of their route. Each receives the remaining segments. */
-const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = {
-  overview: () => <Overview />,
-  topics: (name, tab) =>
-    name === undefined ? <Topics /> : <Topic key={name} name={name} tab={tab} />,
-  schemas: (name, tab) =>
-    name === undefined ? <Schemas /> : <Subject key={name} name={name} tab={tab} />,
-  tables: (name) => (name === undefined ? <Tables /> : <IcebergTable key={name} name={name} />),
-  groups: (name) => (name === undefined ? <Groups /> : <Group key={name} name={name} />),
-  queues: (name, group) =>
-    name === undefined || group === undefined ? (
-      <Queues name={name} />
-    ) : (
-      <Jobs key={`${name}/${group}`} topic={name} group={group} />
-    ),
-  schedules: (topic, name) =>
-    topic === undefined || name === undefined ? (
-      <Schedules />
-    ) : (
-      <Schedule key={`${topic}/${name}`} topic={topic} name={name} />
-    ),
-  streams: () => <Streams />,
-  connectors: () => <Connectors />,
-  transactions: () => <Transactions />,
-  clients: () => <Clients />,
-  brokers: (name, tab) =>
-    name === undefined ? <Brokers /> : <Broker key={name} name={name} tab={tab} />,
-  quorum: () => <Quorum />,
-  mirrors: () => <Mirrors />,
-  storage: () => <TieredStorage />,
-  why: () => <Why />,
-  access: () => <Access />,
-}
+const corePages: readonly Page[] = [
+  {
+    name: 'overview',
+    icon: 'M4 4h7v9H4zM15 4h5v5h-5zM15 13h5v7h-5zM4 17h7v3H4z',
+    render: () => <Overview />,
+  },
+  {
+    name: 'topics',
+    icon: 'M12 3l9 5-9 5-9-5zM3 12.5l9 5 9-5M3 16.5l9 5 9-5',
+    render: (name, tab) =>
+      name === undefined ? <Topics /> : <Topic key={name} name={name} tab={tab} />,
+  },
+  {
+    name: 'groups',
+    icon: 'M9 4a3.5 3.5 0 100 7 3.5 3.5 0 000-7M3 20c0-7 12-7 12 0M16 5c3 1 3 5 0 6M18 15c2 1 3 3 3 5',
+    render: (name) => (name === undefined ? <Groups /> : <Group key={name} name={name} />),
+  },
+  {
+    name: 'transactions',
+    icon: 'M4 8h16M16 4l4 4-4 4M20 16H4M8 12l-4 4 4 4',
+    render: () => <Transactions />,
+  },
+  {
+    name: 'clients',
+    render: () => <Clients />,
+  },
+  {
+    name: 'brokers',
+    icon: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
+    render: (name, tab) =>
+      name === undefined ? <Brokers /> : <Broker key={name} name={name} tab={tab} />,
+  },
+  {
+    name: 'quorum',
+    icon: 'M9.5 3h5v5h-5zM3 16h5v5H3zM16 16h5v5h-5zM10.5 8l-5 8M13.5 8l5 8M8 18.5h8',
+    render: () => <Quorum />,
+  },
+  {
+    name: 'why',
+    label: 'Events',
+    icon: 'M3 12h4l3-8 4 16 3-8h4',
+    render: () => <Why />,
+  },
+  {
+    name: 'access',
+    icon: 'M12 3l8 3v6c0 5-4 8-8 9-4-1-8-4-8-9V6zM9 12l2 2 4-4',
+    render: () => <Access />,
+  },
+]
+const featurePages = consoleFeatures.flatMap((feature) => feature.pages)
+/** All pages, in menu order. */
+const pages = corePages.flatMap((page) => [
+  ...featurePages.filter(({ before }) => before === page.name),
+  page,
+])
 
 const theme = signal(localStorage.getItem('theme') ?? 'auto')
 
@@ -87,9 +99,9 @@ function Console(): VNode | null {
 }
 
 function Frame({ info }: { readonly info: NodeView }): VNode {
-  const names = info.roles.includes('broker') ? Object.keys(pages) : ['quorum']
-  const [current = names[0] ?? '', name, tab] = route.value.segments
-  const page = names.includes(current) ? pages[current] : undefined
+  const shown = pages.filter((each) => info.roles.includes('broker') || each.name === 'quorum')
+  const [current = shown[0]?.name ?? '', name, tab] = route.value.segments
+  const page = shown.find((each) => each.name === current)
   const main = useRef<HTMLElement>(null)
   // Move the focus to the new page, so that screen readers and the keyboard continue there and not in the menu.
   useEffect(() => {
@@ -98,12 +110,12 @@ function Frame({ info }: { readonly info: NodeView }): VNode {
   }, [current, name])
   return (
     <div class="frame">
-      <Menu names={names} current={current}>
+      <Menu pages={shown} current={current}>
         {logo}
       </Menu>
       <main ref={main} tabIndex={-1}>
         <NodeWarning isOverview={current === 'overview'} />
-        {page?.(name, tab) ?? <PageHeader title="Page not found" />}
+        {page?.render(name, tab) ?? <PageHeader title="Page not found" />}
       </main>
       <footer>
         <span>
@@ -169,4 +181,9 @@ addEventListener('keydown', (event) => {
 addEventListener('hashchange', logInFromUrl)
 logInFromUrl()
 document.body.replaceChildren()
-render(<Console />, document.body)
+render(
+  <Features.Provider value={consoleFeatures}>
+    <Console />
+  </Features.Provider>,
+  document.body,
+)

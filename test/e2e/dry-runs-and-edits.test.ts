@@ -393,23 +393,23 @@ const schemaTexts = {
 } as const
 
 const forms: Readonly<Record<string, readonly Form[]>> = {
-  'pages/schedule-forms.tsx': Object.keys(definitions).map((name) => [
+  'features/queues/console/schedule-forms.tsx': Object.keys(definitions).map((name) => [
     'schedules',
     [`Edit: Update ${name}`],
     async () => scheduleOf(name as keyof typeof definitions),
   ]),
-  'pages/queue-limits.tsx': [
+  'features/queues/console/queue-limits.tsx': [
     ['queues/jobs/workers', ['Set limits'], async () => client.admin.queues.limits('workers')],
   ],
-  'pages/topic.tsx': ['cleanup.policy', 'retention.bytes'].map((key) => [
+  'console/pages/topic.tsx': ['cleanup.policy', 'retention.bytes'].map((key) => [
     'topics/edited/settings',
     [`Change: Set ${key}`],
     topicConfig,
   ]),
-  'records/produce.tsx': [
+  'console/records/produce.tsx': [
     ['topics/edited', ['Offset 0 of partition 0', 'Edit and resend: Resend'], lastRecord],
   ],
-  'schemas/schema-changes.tsx': [
+  'features/schemas/console/schema-changes.tsx': [
     ...Object.keys(schemaTexts).map((type): Form => [
       `schemas/${type}`,
       ['Register new version'],
@@ -422,14 +422,14 @@ const forms: Readonly<Record<string, readonly Form[]>> = {
     ]),
   ],
   // These start empty or with a suggestion, not with a stored value.
-  'pages/access.tsx': [],
-  'pages/group.tsx': [],
+  'console/pages/access.tsx': [],
+  'console/pages/group.tsx': [],
   // Its labels and values are figures, and its buttons have no fields.
-  'pages/table.tsx': [],
+  'features/tables/console/table.tsx': [],
 }
 
 test('the table has every console form that starts with a value', async () => {
-  const root = join(import.meta.dirname, '../../src/console')
+  const root = join(import.meta.dirname, '../../src')
   const found: string[] = []
   for (const file of await readdir(root, { recursive: true })) {
     const source = file.endsWith('.tsx') ? await readFile(join(root, file), 'utf8') : ''

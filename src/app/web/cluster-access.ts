@@ -6,10 +6,9 @@
 import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis, operationOf } from '../../protocol/core/api/apis.ts'
-import { type Outcome, reject, type Rejection } from '../../protocol/core/api/error-code.ts'
+import { type Outcome, reject } from '../../protocol/core/api/error-code.ts'
 import { rejectUnservedApi } from '../../protocol/core/api/unserved-api.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
-import { type ChangeScheduledRequest } from '../../features/queues/core/api/scheduled.ts'
 import { addressText } from '../../client/core/address.ts'
 import { clusterName, type ResourceType } from '../../protocol/core/security/acl.ts'
 import { HttpError, type WebCaller, type WebRequest } from '../../protocol/http/routes.ts'
@@ -23,6 +22,7 @@ import { localAddress, localTransport } from '../../node/client/local-transport.
 import { Channel, type ListenOptions, type Transport } from '../../ports/transport.ts'
 import { Client } from '../sdk/client.ts'
 import { type SystemNode } from '../server/system-node.ts'
+import { type WebHooks } from './web-hooks.ts'
 
 /** The default timeout of a route's calls. */
 const requestTimeoutMs = 10_000
@@ -42,6 +42,7 @@ export class WebContext {
   readonly secretInHeap: () => string | undefined
   /** Returns the text of `/metrics`. */
   readonly scrape: () => Promise<Uint8Array>
+  readonly hooks: WebHooks<ClusterAccess>
   readonly started: SystemNode
   /** The inter-broker listener, or the first listener of a controller-only node. */
   readonly listen: ListenOptions
@@ -53,12 +54,13 @@ export class WebContext {
 
   constructor(
     started: SystemNode,
-    deps: Pick<WebContext, 'authenticator' | 'rules' | 'secretInHeap' | 'scrape'>,
+    deps: Pick<WebContext, 'authenticator' | 'rules' | 'secretInHeap' | 'scrape' | 'hooks'>,
   ) {
     this.authenticator = deps.authenticator
     this.rules = deps.rules
     this.secretInHeap = deps.secretInHeap
     this.scrape = deps.scrape
+    this.hooks = deps.hooks
     const { listeners, ports } = started
     const all = listeners.map(({ listen }) => listen)
     const listen = all.find((each) => each.endpoint.listener === each.interBrokerListener) ?? all[0]
@@ -220,27 +222,6 @@ export class ClusterAccess {
   }
 
   /**
-   * The leader of `__scheduled` authorizes each record itself, but for a forwarded request it would check this node's
-   * permissions. So require here the permissions that changing another user's records needs.
-   */
-  async #authorizeScheduledChange({
-    topic: name,
-    action,
-  }: ChangeScheduledRequest): Promise<Rejection | undefined> {
-    if (name === undefined) return reject('INVALID_REQUEST', 'Specify the topic of the records.')
-    const operations = action === 'retry' ? (['delete', 'write'] as const) : (['delete'] as const)
-    const rights = operations.map((operation) => ({
-      operation,
-      resourceType: 'topic' as const,
-      name,
-    }))
-    const outcome = await this.request('check-rights', { rights })
-    if (!outcome.ok) return outcome
-    const error = outcome.value.results.find((result) => result.error !== undefined)?.error
-    return error && reject(error.code, error.message)
-  }
-
-  /**
    * Attaches the caller to every request. Without one, the node would treat the request as its own and allow
    * everything.
    */
@@ -252,18 +233,11 @@ export class ClusterAccess {
         const own = transport.connect({ ...options, ...localAddress })
         const channel = options.host === ownHost ? own : transport.connect(options)
         return Channel.from(channel, async (api, request, requestOptions) => {
-          const rejection =
-            api === 'change-scheduled'
-              ? await this.#authorizeScheduledChange(request as ChangeScheduledRequest)
-              : undefined
-          if (rejection !== undefined) return rejection
+          const amended = await this.shared.hooks.beforeRequest?.[api]?.(this, request)
+          if (amended?.ok === false) return amended
           // Forward controller requests through this node, whose audit log and quotas know the caller.
           const target = operationOf(api).viaBrokers === true ? own : channel
-          // A schedule belongs to the caller, also if this node forwards the request with its own credentials.
-          const { principal, peer } = this.#caller
-          const sent =
-            api === 'change-schedule' ? { ...request, onBehalfOf: { principal, peer } } : request
-          return target.request(api, sent, {
+          return target.request(api, amended?.value ?? request, {
             signal: this.#signal,
             ...requestOptions,
             caller: this.#caller,

@@ -3,37 +3,17 @@
  */
 import { type RouteFamily } from '../../protocol/http/routes.ts'
 import { type ClusterAccess } from './cluster-access.ts'
-
-interface FamilyRow {
-  /** The first path segments that belong to the family. */
-  readonly roots: readonly string[]
-  readonly load: () => Promise<RouteFamily<ClusterAccess>>
-}
+import { webFeatures } from '../../features/web.ts'
+import { type FamilyRow } from './web-feature.ts'
 
 export const families: readonly FamilyRow[] = [
   { roots: ['api'], load: async () => (await import('./api/api.ts')).api },
-  {
-    roots: ['iceberg'],
-    load: async () => (await import('../../features/tables/web/iceberg/routes.ts')).catalog,
-  },
   { roots: ['metrics'], load: async () => (await import('./metrics.ts')).metricsRoutes },
   {
     roots: ['debug'],
     load: async () => (await import('../../protocol/http/debug.ts')).debugRoutes,
   },
-  {
-    roots: [
-      'subjects',
-      'schemas',
-      'config',
-      'mode',
-      'compatibility',
-      'contexts',
-      'exporters',
-      'dek-registry',
-    ],
-    load: async () => (await import('../../features/schemas/web/registry/routes.ts')).registry,
-  },
+  ...webFeatures.flatMap((feature) => feature.families ?? []),
 ]
 
 /** Any other path goes to the console's family, which serves `/` and returns 404 for unknown paths. */

@@ -8,7 +8,7 @@ import { Worker } from 'node:worker_threads'
 import { SluiceError } from '../../client/errors.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
 import { type ScanResult, type ScanRequest } from './records/scan.ts'
-import { type EncodeRequest, type EncodeResult } from '../../features/schemas/web/thread-codecs.ts'
+import { type EncodeRequest, type EncodeResult } from './records/thread-codecs.ts'
 
 /** The bundle is in a directory with the same name and depth, so the relative path works for both. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'

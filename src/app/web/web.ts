@@ -13,6 +13,8 @@ import { type SystemNode } from '../server/system-node.ts'
 import { familyOf } from './route-families.ts'
 import { WebContext, ClusterAccess } from './cluster-access.ts'
 import { StatusPoller } from './status/status-poller.ts'
+import { webFeatures } from '../../features/web.ts'
+import { hooksOf } from './web-feature.ts'
 
 export interface Web {
   readonly handle: (request: IncomingMessage, response: ServerResponse) => Promise<void>
@@ -31,7 +33,12 @@ export function openWeb(started: SystemNode, { takeKey: consumeKey, ...ofPort }:
     authenticator: protection.authenticator,
     consumeKey,
   })
-  const shared = new WebContext(started, { authenticator, rules: protection.rules, ...ofPort })
+  const shared = new WebContext(started, {
+    authenticator,
+    rules: protection.rules,
+    hooks: hooksOf(webFeatures),
+    ...ofPort,
+  })
   if (shared.listen.topics !== undefined) shared.service(StatusPoller)
   const server = new WebServer({
     rules: protection.rules,

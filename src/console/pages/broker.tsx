@@ -1,6 +1,6 @@
 /** The page of one broker, with tabs for its log directories and partitions, its configuration and its events. */
 import type { VNode } from 'preact'
-import type { BrokerDetailView } from '../../protocol/http/core/operator-views.ts'
+import type { BrokerDetailView } from '../../protocol/http/core/views.ts'
 import {
   Badge,
   FilterInput,

@@ -1,20 +1,11 @@
 /** The page of one group: why it is stuck, if it is, its lag by partition, its members, and offset resets. */
 import type { VNode } from 'preact'
+import { useContext } from 'preact/hooks'
 import type { GroupView } from '../../protocol/http/core/views.ts'
-import {
-  Badge,
-  PageHeader,
-  Loaded,
-  Meter,
-  Note,
-  ResourceLink,
-  Section,
-} from '../components/basics.tsx'
+import { Badge, PageHeader, Loaded, Meter, ResourceLink, Section } from '../components/basics.tsx'
 import { ChangeButton, numberField } from '../components/change.tsx'
 import { History } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
-import { EventTime } from '../components/event-time.tsx'
-import { Topology } from '../../features/streams/console/topology.tsx'
 import { link, recordLink } from '../route.ts'
 import { useQuery } from '../use-query.ts'
 import {
@@ -28,9 +19,8 @@ import {
   positionOf,
 } from '../format.ts'
 import { StuckNote, State } from './groups.tsx'
-import { QueueLimits } from '../../features/queues/console/queue-limits.tsx'
-import { JobLinks } from '../../features/queues/console/queues.tsx'
 import { Timeline } from './why.tsx'
+import { Features } from '../console-feature.ts'
 
 /** These count records in one partition, in KIP-932's terms. The queue's page counts jobs. */
 const deliveryColumns: readonly Column<GroupView['partitions'][number]>[] = [
@@ -46,19 +36,13 @@ const stuckMsMin = 12_000
 export function Group({ name }: { readonly name: string }): VNode {
   const result = useQuery('GET /groups/{group}', { name }, 1500)
   const loaded = result.value
-  const topics = [...new Set(loaded?.partitions.map(({ topic }) => topic))]
+  const features = useContext(Features)
   const details = loaded && [
     <State {...loaded} />,
     `${loaded.type} group`,
     counted(loaded.members.length, 'member'),
     behind(loaded),
-    ...(loaded.shared === null || topics.length === 0
-      ? []
-      : [
-          <>
-            Jobs in <JobLinks group={name} topics={topics} />
-          </>,
-        ]),
+    ...features.flatMap(({ groupDetail }) => groupDetail?.(loaded) ?? []),
   ]
   return (
     <>
@@ -73,14 +57,7 @@ export function Group({ name }: { readonly name: string }): VNode {
                 This group is {group.members.length === 0 ? 'inactive' : 'stuck'}.
               </StuckNote>
             )}
-            <ScheduledNote group={group} />
-            {group.shared !== null && <QueueLimits group={name} />}
-            {group.topology.length > 0 && (
-              <Section title="Topology">
-                <Topology group={group} />
-                <EventTime group={group} />
-              </Section>
-            )}
+            {features.map(({ GroupSection }) => GroupSection && <GroupSection group={group} />)}
             <Section title="Lag by partition">
               {group.shared === null ? (
                 <Lags group={group} />
@@ -249,16 +226,5 @@ export function Members({ group: { members, type } }: { readonly group: GroupVie
         },
       ]}
     />
-  )
-}
-
-function ScheduledNote({ group: { scheduled } }: { readonly group: GroupView }): VNode | null {
-  if (scheduled?.length === 0) return null
-  const counts = scheduled?.map((one) => `${count(one.count)} for ${one.topic}`).join(', ')
-  return (
-    <Note tone="plain">
-      The lag omits <a href={link(['queues'])}>scheduled records</a>, such as jobs in a long
-      backoff: {counts ?? 'they cannot be counted at the moment'}.
-    </Note>
   )
 }

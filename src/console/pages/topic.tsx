@@ -1,5 +1,6 @@
-/** The page of one topic, with tabs for its records, partitions, queue, settings and events. */
+/** The page of one topic, with tabs for its records, partitions, settings and events, and those that features add. */
 import type { VNode } from 'preact'
+import { useContext } from 'preact/hooks'
 import type { TopicView } from '../../protocol/http/core/views.ts'
 import { node } from '../api.ts'
 import { Badge, PageHeader, Loaded, Section, Tabs } from '../components/basics.tsx'
@@ -10,22 +11,26 @@ import { type Column, Table } from '../components/table.tsx'
 import { link } from '../route.ts'
 import { ProduceButton } from '../records/produce.tsx'
 import { RecordsTab } from '../records/records.tsx'
-import { TopicSchemasTab } from '../../features/schemas/console/topic-schemas.tsx'
 import { useQuery } from '../use-query.ts'
 import { counted, offset, rate, retention, size } from '../format.ts'
 import { BrokerLink } from './brokers.tsx'
-import { Queue } from '../../features/queues/console/queues.tsx'
 import { Readers } from './topics.tsx'
 import { Timeline } from './why.tsx'
+import { Features, type TopicTab } from '../console-feature.ts'
 
-const tabs = {
-  records: 'Records',
-  partitions: 'Partitions',
-  schemas: 'Schemas',
-  queue: 'Queue',
-  settings: 'Settings',
-  why: 'Events',
-}
+const firstTabs: readonly TopicTab[] = [
+  {
+    name: 'records',
+    label: 'Records',
+    showsRecords: true,
+    render: (topic) => <RecordsTab topic={topic} />,
+  },
+  { name: 'partitions', label: 'Partitions', render: (topic) => <Partitions topic={topic} /> },
+]
+const lastTabs: readonly TopicTab[] = [
+  { name: 'settings', label: 'Settings', render: ({ name }) => <Settings name={name} /> },
+  { name: 'why', label: 'Events', render: ({ name }) => <Timeline of={{ type: 'topic', name }} /> },
+]
 
 export function Topic({
   name,
@@ -36,10 +41,12 @@ export function Topic({
 }): VNode {
   const result = useQuery('GET /topics/{topic}', { name })
   const topic = result.value
-  const shown = Object.entries(tabs).filter(
-    ([key]) => !['records', 'queue'].includes(key) || node.value?.showsRecords === true,
+  const featureTabs = useContext(Features).flatMap(({ topicTabs = [] }) => topicTabs)
+  const shown = [...firstTabs, ...featureTabs, ...lastTabs].filter(
+    ({ showsRecords }) => showsRecords !== true || node.value?.showsRecords === true,
   )
-  const [tab] = shown.find(([key]) => key === requestedTab) ?? shown[0] ?? []
+  const tab = shown.find((each) => each.name === requestedTab) ?? shown[0]
+  const labels = shown.map((each) => [each.name, each.label] as const)
   const details = topic && [
     ...(topic.owner === null ? [] : [topic.owner]),
     counted(topic.partitions.length, 'partition'),
@@ -65,13 +72,13 @@ export function Topic({
       <Loaded result={result}>
         {(known) => (
           <>
-            <Tabs label="Topic sections" path={['topics', name]} tabs={shown} current={tab} />
-            {tab === 'records' && <RecordsTab topic={known} />}
-            {tab === 'partitions' && <Partitions topic={known} />}
-            {tab === 'schemas' && <TopicSchemasTab topic={name} />}
-            {tab === 'queue' && <Queue name={name} />}
-            {tab === 'settings' && <Settings name={name} />}
-            {tab === 'why' && <Timeline of={{ type: 'topic', name }} />}
+            <Tabs
+              label="Topic sections"
+              path={['topics', name]}
+              tabs={labels}
+              current={tab?.name}
+            />
+            {tab?.render(known)}
           </>
         )}
       </Loaded>

@@ -6,7 +6,7 @@ import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
 import type { RecordView } from '../../protocol/http/core/views.ts'
 import { ChangeButton, type Field, numberField } from '../components/change.tsx'
-import { useQuery } from '../use-query.ts'
+import { useSchemas } from '../console-feature.ts'
 import {
   type Draft,
   parseHeaders,
@@ -21,7 +21,7 @@ type NewRecord = EndpointRequest<'POST /topics/{topic}/records'>['records'][numb
 type Values = Readonly<Record<'partition' | 'topic', string>>
 
 export function ProduceButton({ topic }: { readonly topic: string }): VNode | null {
-  const { value: schemas, error } = useQuery('GET /topics/{topic}/schemas', { name: topic }, 10_000)
+  const { value: schemas, error } = useSchemas().useChoices(topic, 10_000)
   if (schemas === undefined && error === undefined) return null
   const draftOf = (side: Side): Draft => ({
     format: schemas === undefined ? '' : String(schemas[side].at(-1)?.id ?? 'text'),
@@ -54,7 +54,7 @@ export function ResendButton({ record }: { readonly record: RecordView }): VNode
   const source = pairs.findLast(
     ([name]) => name === 'dead-letter-topic' || name === '__dlq.errors.topic',
   )?.[1]
-  const { value: schemas } = useQuery('GET /topics/{topic}/schemas', { name: record.topic }, 0)
+  const { value: schemas } = useSchemas().useChoices(record.topic, 0)
   // A truncated record would be sent without its end.
   if (record.truncated !== undefined) return null
   const form = recordForm(record, schemas)

@@ -7,7 +7,7 @@ import { Choice, Copy, Note } from '../components/basics.tsx'
 import { Code } from '../components/code.tsx'
 import { recordLink } from '../route.ts'
 import { size, escapeControls } from '../format.ts'
-import { SchemaBadge } from '../../features/schemas/console/version-table.tsx'
+import { useSchemas } from '../console-feature.ts'
 import { ResendButton } from './produce.tsx'
 import {
   bytesOf,
@@ -139,6 +139,7 @@ function Bytes(props: {
   readonly subject: string
 }): VNode {
   const { title, field, readable, subject } = props
+  const { Badge: SchemaBadge } = useSchemas()
   const isText = readable !== undefined || typeof field === 'string'
   const { bytes, text, jsonError, indented } = useMemo(() => {
     const shown = readable?.json ?? textOf(field)

@@ -3,10 +3,9 @@
  * user does not edit is sent as its original bytes.
  */
 import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
-import type { VersionRow } from '../../features/schemas/core/views/schema-views.ts'
 import type { JsonBytes, RecordView } from '../../protocol/http/core/views.ts'
 import { type Field, parsePairs } from '../components/change.tsx'
-import { typeNames } from '../../features/schemas/console/schema-text.ts'
+import type { SchemaChoice, SchemaChoices } from '../console-feature.ts'
 import { headersOf, indentJson, previewOf } from './record-text.ts'
 
 export type Side = 'key' | 'value'
@@ -33,7 +32,7 @@ const editedLengthMax = 100_000
 /** Returns the fields that hold a record, and a function that reads the edited record from their values. */
 export function recordForm(
   record: Original,
-  schemas: Readonly<Record<Side, readonly VersionRow[]>> | undefined,
+  schemas: SchemaChoices | undefined,
 ): { readonly fields: Record<FieldName, Field>; readonly read: (values: Values) => NewRecord } {
   const drafts = {
     key: originalDraft(record.key, record.readableKey),
@@ -82,17 +81,10 @@ function originalDraft(field: JsonBytes, readable: RecordView['readableValue']):
 export function sideFields<S extends Side>(
   side: S,
   draft: Draft,
-  versions: readonly VersionRow[],
+  choices: readonly SchemaChoice[],
 ): Record<SideName<S>, Field> {
   const title = side === 'key' ? 'Key' : 'Value'
-  const names = new Map(
-    versions
-      .toReversed()
-      .map(({ id, type, subject, version }) => [
-        String(id),
-        `${typeNames[type]}: ${subject}, version ${version}`,
-      ]),
-  )
+  const names = new Map(choices.toReversed().map(({ id, label }) => [String(id), label]))
   if (!names.has(draft.format) && /^\d*$/.test(draft.format))
     names.set(
       draft.format,
@@ -107,7 +99,7 @@ export function sideFields<S extends Side>(
     .set('null', side === 'key' ? 'No key' : 'Null (a tombstone)')
   const hasSchema = suffix !== ''
   const isProtobuf = (format = ''): boolean =>
-    versions.some(({ id, type }) => String(id) === format && type === 'PROTOBUF') ||
+    choices.some(({ id, hasMessages }) => String(id) === format && hasMessages) ||
     (draft.message !== '' && format === draft.format)
   const fields: Readonly<Record<string, Field>> = {
     [`${side}Format`]: {

@@ -4,7 +4,7 @@ import type { VNode } from 'preact'
 import type { RecordView } from '../../protocol/http/core/views.ts'
 import { Badge } from '../components/basics.tsx'
 import { escapeControls, time } from '../format.ts'
-import { SchemaBadge } from '../../features/schemas/console/version-table.tsx'
+import { useSchemas } from '../console-feature.ts'
 import { FieldPreview, RecordDetail } from './record-detail.tsx'
 import { jsonFields, whyNotJson } from './record-text.ts'
 
@@ -142,6 +142,7 @@ function Value({ record }: { readonly record: RecordView }): VNode {
   const { topic, headers, readableValue } = record
   const value = readableValue?.json ?? record.value
   const reason = headers['dead-letter-reason'] ?? headers['__dlq.errors.message']
+  const { Badge: SchemaBadge } = useSchemas()
   const isBroken =
     typeof value === 'string' &&
     value.length < parsedLengthMax &&

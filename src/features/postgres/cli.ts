@@ -11,7 +11,7 @@ export const postgres: CliFeature = {
   after: 'group',
   diagnose: async (client) => {
     const { probeTimeoutMs } = await import('../../app/doctor/gather-cluster.ts')
-    const { checkConnectors } = await import('./cli/check-connectors.ts')
+    const { checkConnectors } = await import('./admin/check-connectors.ts')
     return { findings: await checkConnectors(client, probeTimeoutMs) }
   },
 }

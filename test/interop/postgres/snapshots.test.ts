@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { Client as Connection } from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { connectorFinding } from '../../../src/features/postgres/cli/check-connectors.ts'
+import { connectorFinding } from '../../../src/features/postgres/admin/check-connectors.ts'
 import { CaptureReader } from '../../../src/features/postgres/sdk/capture-reader.ts'
 import { listConnectors } from '../../../src/features/postgres/sdk/index.ts'
 import { PointReader } from '../../../src/features/postgres/sdk/point-reader.ts'

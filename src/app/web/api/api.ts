@@ -2,12 +2,12 @@
  * The JSON API under `/api/v1`, with one route per entry in the endpoint table. Readiness, input validation,
  * `http.records.enable` and `http.changes.enable` are enforced here, so that no handler can forget them.
  */
-import { schemaBytesMax } from '../../../features/schemas/core/limits.ts'
 import {
-  type Endpoint,
   type EndpointName,
   endpoints,
+  type CoreEndpointName,
 } from '../../../protocol/http/core/endpoints.ts'
+import { type Endpoint } from '../../../protocol/http/core/endpoint.ts'
 import {
   flag,
   object,
@@ -27,36 +27,22 @@ import { followRecords } from '../records/topic-tail.ts'
 import { StatusPoller } from '../status/status-poller.ts'
 import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
-import { connectorHandlers } from '../../../features/postgres/web/connectors.ts'
 import { groupHandlers } from './groups.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 import { operatorHandlers } from './operator.ts'
-import { queueHandlers } from '../../../features/queues/web/queues.ts'
-import { jobHandlers } from '../../../features/queues/web/jobs.ts'
-import { scheduleHandlers } from '../../../features/queues/web/schedules.ts'
-import { schemaHandlers } from '../../../features/schemas/web/schemas.ts'
-import { tableHandlers } from '../../../features/tables/web/tables.ts'
 import { topicHandlers } from './topics.ts'
+import { present } from '../../../base/assert.ts'
+import { webFeatures } from '../../../features/web.ts'
 
-const handlers: Handlers = {
+const coreHandlers: Pick<Handlers, CoreEndpointName> = {
   ...clusterHandlers,
   ...operatorHandlers,
   ...topicHandlers,
   ...groupHandlers,
-  ...queueHandlers,
-  ...jobHandlers,
-  ...scheduleHandlers,
-  ...schemaHandlers,
-  ...tableHandlers,
-  ...connectorHandlers,
   ...accessHandlers,
 }
+let allHandlers: Promise<Partial<Handlers>> | undefined
 
-/** Records and schemas grow when they are encoded as base64 or escaped in JSON. */
-const bodyBytesMax: Partial<Record<EndpointName, number>> = {
-  'POST /topics/{topic}/records': 8 * 1024 * 1024,
-  'POST /subjects/{subject}/versions': 3 * schemaBytesMax,
-}
 /** The only endpoints that a starting broker serves. They do not depend on its metadata. */
 const servedWhileStarting: ReadonlySet<EndpointName> = new Set([
   'GET /openapi.json',
@@ -75,10 +61,11 @@ export const api: RouteFamily<ClusterAccess> = {
   }),
   routes: (Object.keys(endpoints) as EndpointName[]).map((name) => {
     const [method, path] = name.split(' ') as [Method, string]
+    const { bodyBytesMax }: Endpoint = endpoints[name]
     return {
       method,
       path: `/api/v1${path}`,
-      ...(bodyBytesMax[name] !== undefined && { bodyBytesMax: bodyBytesMax[name] }),
+      ...(bodyBytesMax !== undefined && { bodyBytesMax }),
       handle: async (request, access) => handle(name, request, access),
     }
   }),
@@ -113,7 +100,11 @@ async function handle(
   const [name = ''] = Object.values(request.params)
   if (requested['follow'] === true && kind === 'records')
     return followRecords(access, name, requested, request)
-  const handler: (call: never) => Promise<unknown> = handlers[endpoint]
+  allHandlers ??= loadHandlers()
+  const handler: (call: never) => Promise<unknown> = present(
+    (await allHandlers)[endpoint],
+    `a handler for ${endpoint}`,
+  )
   const headers: Record<string, string> = {}
   const setHeader = (header: string, value: string): void => {
     headers[header] = value
@@ -133,6 +124,11 @@ async function handle(
   // Producing records is frequent, and does not warrant a new status poll.
   if (done?.records === undefined) access.shared.service(StatusPoller).invalidate()
   return { json: { isDone: true, ...plan, ...done } }
+}
+
+async function loadHandlers(): Promise<Partial<Handlers>> {
+  const loaded = await Promise.all(webFeatures.map(async (feature) => feature.loadHandlers()))
+  return loaded.reduce((all, handlers) => ({ ...all, ...handlers }), coreHandlers)
 }
 
 function validated(

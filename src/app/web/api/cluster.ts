@@ -12,7 +12,7 @@ import { describeFailure } from '../../operations/failure.ts'
 import { readLiveTree } from '../../operations/live-metadata-tree.ts'
 import { listNames } from '../../operations/metadata-tree.ts'
 import { doctorViewOf } from '../../doctor/check-cluster.ts'
-import { checkConnectors } from '../../../features/postgres/cli/check-connectors.ts'
+import { webFeatures } from '../../../features/web.ts'
 import { gatherCluster, probeTimeoutMs } from '../../doctor/gather-cluster.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
@@ -79,12 +79,11 @@ export const clusterHandlers = {
   'GET /doctor': async ({ access }) => {
     // Without this permission, the quorum would be misreported as unresponsive.
     await requirePermission(access, 'describe', 'cluster')
-    const client = access.client()
-    const [cluster, connectors] = await Promise.all([
-      gatherCluster(client.admin),
-      checkConnectors(client, probeTimeoutMs),
+    const [cluster, ...findings] = await Promise.all([
+      gatherCluster(access.client().admin),
+      ...webFeatures.map(async ({ check }) => check?.(access, probeTimeoutMs) ?? []),
     ])
-    return doctorViewOf(cluster, connectors)
+    return doctorViewOf(cluster, findings.flat())
   },
 
   'GET /brokers': async ({ access }) => (await VisibleStatus.of(access)).brokers(),

@@ -1,4 +1,4 @@
-/** The endpoints for groups, Streams applications and transactions. */
+/** The endpoints for groups and transactions. */
 import { counted } from '../../../base/counted.ts'
 import { offset } from '../../../base/id.ts'
 import { commandLine } from '../../../base/command-line.ts'
@@ -74,13 +74,6 @@ export const groupHandlers = {
       snapshot: resets.map((one) => `${partitionName(one)}:${one.to}`).join(),
       run: withoutResult(async () => groups.applyReset(name, resets)),
     }
-  },
-
-  'GET /streams': async ({ access }) => {
-    const status = await VisibleStatus.of(access)
-    return status.groups
-      .filter(({ described }) => described.type === 'streams')
-      .map((group) => status.group(group))
   },
 
   'GET /transactions': async ({ access, setHeader }) => {

@@ -9,7 +9,6 @@ import { type EndpointRequest } from '../../../protocol/http/core/endpoints.ts'
 import { type PlainRecord } from '../../../protocol/grpc/messages.ts'
 import { publish } from '../../../protocol/grpc/pubsub/publish.ts'
 import { SluiceError } from '../../../client/errors.ts'
-import { type WriterSchema } from '../../../features/schemas/ports/schema-codec.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type EncodedFields, recordOfJson } from '../../operations/json-record.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -17,7 +16,7 @@ import { Scanner } from '../scanner.ts'
 import { requirePermission } from '../status/visible-status.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { type EndpointCall, type PlannedChange } from './handlers.ts'
-import { liveVersions } from '../../../features/schemas/web/schemas.ts'
+import { lookUpSchema } from '../records/record-matcher.ts'
 
 type ProduceRequest = EndpointRequest<'POST /topics/{topic}/records'>
 type NewRecords = ProduceRequest['records']
@@ -92,9 +91,8 @@ export async function encodeFields(
       'INVALID_ARGUMENT',
       `The records use ${ids.size} schemas. Send at most ${schemaCountMax} in one request.`,
     )
-  const byId = new Map<number, WriterSchema>()
-  for (const id of ids)
-    byId.set(id, unwrap(await access.request('get-schema', { id, asDescriptors: true })))
+  const byId = new Map<number, string>()
+  for (const id of ids) byId.set(id, unwrap(await lookUpSchema(access, id)).source)
   const { encoded, mismatch = '' } = await access.shared
     .service(Scanner)
     .encode({ schemas: { byId, mayLookUp: false, logicalTypes }, values })
@@ -125,10 +123,11 @@ async function schemaWarnings(
     })
     const subject = subjectOf(topic, side)
     // An unavailable registry must not prevent the write.
-    const versions = isRaw ? await liveVersions(access, subject).catch(() => []) : []
-    return versions.length === 0
-      ? []
-      : `The ${side} has no schema ID, but the topic has the subject ${subject}. Consumers that use the schema will fail on this record.`
+    const hasSubject =
+      isRaw && (await access.shared.hooks.schemas?.hasSubject(access, subject).catch(() => false))
+    return hasSubject === true
+      ? `The ${side} has no schema ID, but the topic has the subject ${subject}. Consumers that use the schema will fail on this record.`
+      : []
   })
   return (await Promise.all(warnings)).flat()
 }

@@ -20,7 +20,6 @@ import { requirePermission } from '../status/visible-status.ts'
 import { parsePosition, type StartPosition } from '../../operations/positions.ts'
 import { transientErrorMessage, type Search } from './partition-search.ts'
 import { RecordMatcher } from './record-matcher.ts'
-import { schemaDecoderFor } from '../../../features/schemas/web/schema-decoder.ts'
 import { runStep } from './search-step.ts'
 
 type RecordsQuery = EndpointRequest<'GET /topics/{topic}/records'>
@@ -57,8 +56,9 @@ export async function readRecords(
   const leftCount = offsetCountOf(left)
   const problems = [...(given === undefined ? known.problems : []), ...step.problems]
   const cursor = left.length === 0 ? null : encodeCursor(left)
+  const decode = await access.shared.hooks.schemas?.decoderFor(access, requested)
   return {
-    records: await (await schemaDecoderFor(access, requested))(step.records),
+    records: (await decode?.(step.records)) ?? step.records,
     cursor,
     passedCount: offsetCountOf(given ?? ranges) - leftCount,
     leftCount,

@@ -6,10 +6,11 @@ import { concatBytes } from '../../../base/bytes.ts'
 import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type FilterHint, hintsOf, noEvidence } from '../../../protocol/http/core/filter-hints.ts'
 import { type Term } from '../../../protocol/http/core/record-filter.ts'
-import { type WriterSchema } from '../../../features/schemas/ports/schema-codec.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { Scanner } from '../scanner.ts'
 import { type ScanRequest, type ScanResult } from './scan.ts'
+import { type SchemaHooks } from '../web-hooks.ts'
+import { reject } from '../../../protocol/core/api/error-code.ts'
 
 const lookupTimeoutMs = 3000
 /** After this many unknown IDs, the topic holds other data that starts with a zero byte, such as counters. */
@@ -21,7 +22,7 @@ export class RecordMatcher {
   readonly #access: ClusterAccess
   readonly #terms: readonly Term[]
   readonly #logicalTypes: boolean
-  readonly #schemas = new Map<number, WriterSchema | null>()
+  readonly #schemas = new Map<number, string | null>()
   readonly #lookups = new Map<number, Promise<void>>()
   readonly #evidence = noEvidence()
   #missCount = 0
@@ -90,13 +91,11 @@ export class RecordMatcher {
   }
 
   async #lookUp(id: number): Promise<void> {
-    const request = { id, asDescriptors: true }
-    const outcome = await this.#access.request('get-schema', request, lookupTimeoutMs)
+    const outcome = await lookUpSchema(this.#access, id, lookupTimeoutMs)
     this.#lookups.delete(id)
     if (outcome.ok) {
-      this.#schemas.set(id, outcome.value)
-      for (const { text } of [outcome.value.schema, ...outcome.value.imports])
-        this.#schemaLength += text.length
+      this.#schemas.set(id, outcome.value.source)
+      this.#schemaLength += outcome.value.textLength
       if (this.#schemaLength > schemaLengthMax)
         this.#failure = `their schemas have more than ${schemaLengthMax} characters. Search a shorter range.`
     } else if (outcome.code === 'SCHEMA_NOT_FOUND' || outcome.code === 'INVALID_SCHEMA') {
@@ -106,3 +105,7 @@ export class RecordMatcher {
     else this.#failure = outcome.message
   }
 }
+
+export const lookUpSchema: SchemaHooks<ClusterAccess>['lookUp'] = async (access, id, timeoutMs) =>
+  access.shared.hooks.schemas?.lookUp(access, id, timeoutMs) ??
+  reject('SCHEMA_REGISTRY_OFF', 'This build has no schema registry.')

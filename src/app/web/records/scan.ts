@@ -17,7 +17,7 @@ import { matches, type Term } from '../../../protocol/http/core/record-filter.ts
 import { type Compressor, openBatch } from '../../../ports/compressor.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { type FoundRecord, pageBytesMax, shownHeaderCountMax, shownRecord } from './shown-record.ts'
-import { ThreadCodecs, type ThreadSchemas } from '../../../features/schemas/web/thread-codecs.ts'
+import { type ThreadCodecs, type ThreadSchemas } from './thread-codecs.ts'
 
 export interface ScanRequest {
   readonly topic: string
@@ -56,9 +56,12 @@ const plainBytesMax = 8 * 1024 * 1024
 /** A few bytes can decode to many values, so a scan that decodes records also ends after this time. */
 const decodingMsMax = 1000
 
-export async function scan(request: ScanRequest, compressor: Compressor): Promise<ScanResult> {
+export async function scan(
+  request: ScanRequest,
+  compressor: Compressor,
+  codecs: ThreadCodecs,
+): Promise<ScanResult> {
   const { bytes, range, countMax, evidence } = request
-  const codecs = new ThreadCodecs(request.schemas)
   const context = { decode: codecs.decode, evidence }
   const lateAtMs = performance.now() + decodingMsMax
   let [lastOffset, isLate] = [0, false]

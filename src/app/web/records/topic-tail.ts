@@ -16,7 +16,6 @@ import { type VisibleTopic, topicOf } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { parsePosition } from '../../operations/positions.ts'
 import { type Search } from './partition-search.ts'
-import { schemaDecoderFor } from '../../../features/schemas/web/schema-decoder.ts'
 import { selectPartitions, parseCursor, invalid, rangesOf, searchOf } from './read-records.ts'
 import { runStep } from './search-step.ts'
 
@@ -56,12 +55,13 @@ export async function followRecords(
     { search, topic, partitions, isSample, isFromLatest: from === 'latest' },
     [...ranges, ...(cursor === undefined ? [] : parseCursor(cursor, topic))],
   )
-  const readable = await schemaDecoderFor(access, requested)
+  const decode = await access.shared.hooks.schemas?.decoderFor(access, requested)
   return {
     events: async (send) => {
       for (let lastProgress = ''; !signal.aborted;) {
         const { records, ...json } = await tail.poll()
-        for (const record of await readable(records)) await send({ event: 'record', json: record })
+        for (const record of (await decode?.(records)) ?? records)
+          await send({ event: 'record', json: record })
         const id = tail.cursor()
         const progress = `${id} ${JSON.stringify(json)}`
         if (progress !== lastProgress)

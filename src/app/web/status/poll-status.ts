@@ -4,13 +4,11 @@
  * the previous poll.
  */
 import { type NodeId, type TopicId } from '../../../base/id.ts'
-import { isStreamsMetadata } from '../../../features/streams/core/topology/offset-metadata.ts'
 import { type DescribedGroup } from '../../../protocol/core/api/consumer-groups.ts'
 import { type Outcome } from '../../../protocol/core/api/error-code.ts'
 import { offsetsTopic, scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../protocol/core/api/log-directories.ts'
 import { coordinatorPartition } from '../../../log/coordinators/core/coordinator-partition.ts'
-import { readScheduledBacklogs } from '../../../features/queues/client/schedules/scheduled-backlog.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { clusterOf, partitionLeadersOf, type VisibleTopic } from '../visible-topics.ts'
 import { brokerTimeoutMs, offsetsAt } from '../partition-offsets.ts'
@@ -137,7 +135,7 @@ async function pollBacklogs(
   const groups = found.flatMap((each) => each?.groups ?? [])
   if (!groups.some(({ described }) => described.type === 'share')) return undefined
   if (partitions.some(({ leader }) => leader === undefined)) return undefined
-  return readScheduledBacklogs(access.client().admin.scheduled, { timeoutMs: brokerTimeoutMs })
+  return access.shared.hooks.shareGroups?.readBacklogs(access, brokerTimeoutMs)
 }
 
 async function pollTopics(
@@ -210,25 +208,9 @@ async function offsetsOf(
   id: NodeId,
   { groupId, type }: DescribedGroup,
 ): Promise<Outcome<readonly FetchedOffset[]>> {
-  if (type === 'share') {
-    const outcome = await access.requestBroker(
-      id,
-      { api: 'describe-share-offsets', request: { groupId } },
-      brokerTimeoutMs,
-    )
-    if (!outcome.ok) return outcome
-    const value = outcome.value.partitions.map(
-      ({ topicId, partition, startOffset: committed, lag, ...counts }) => {
-        const shared = {
-          inFlight: counts.inFlightCount,
-          retrying: counts.retryCount,
-          dead: counts.deadCount,
-        }
-        return { topicId, partition, committed, lag, shared }
-      },
-    )
-    return { ok: true, value }
-  }
+  const { shareGroups, streams } = access.shared.hooks
+  if (type === 'share' && shareGroups !== undefined)
+    return shareGroups.offsetsOf(access, { groupId, coordinator: id }, brokerTimeoutMs)
   const request = { groupId, partitions: 'all', isStableRequired: false } as const
   const outcome = await access.requestBroker(id, { api: 'fetch-offsets', request }, brokerTimeoutMs)
   if (!outcome.ok) return outcome
@@ -236,7 +218,7 @@ async function offsetsOf(
     topicId,
     partition,
     committed: committed?.offset,
-    ...(isStreamsMetadata(committed?.metadata) && { metadata: committed?.metadata }),
+    ...(streams?.isReport(committed?.metadata) === true && { metadata: committed?.metadata }),
   }))
   return { ok: true, value }
 }

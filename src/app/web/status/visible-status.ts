@@ -6,7 +6,6 @@
 import { type TopicId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type BrokerDescription } from '../../../protocol/core/api/metadata.ts'
-import { outputTopicsOf } from '../../../features/streams/core/api/output-topics-tag.ts'
 import { topicResource, topicSetting } from '../../../config/effective-config.ts'
 import { groupResourcePrefix } from '../../../config/settings/group-settings.ts'
 import { deadLetterKey } from '../../../cluster/ownership/core/names.ts'
@@ -16,9 +15,6 @@ import {
   clusterName,
   type ResourceType,
 } from '../../../protocol/core/security/acl.ts'
-import { isRemoteStorageEnabled } from '../../../features/tiered-storage/core/tiered/policy.ts'
-import { applicationStatus } from '../../../features/streams/core/topology/application-status.ts'
-import { decodeReport } from '../../../features/streams/core/topology/time/input-report.ts'
 import { type DayHistory } from '../../../protocol/http/core/day-history.ts'
 import {
   type PartitionProgress,
@@ -188,7 +184,7 @@ export class VisibleStatus {
   }
 
   group(group: PolledGroup): GroupView {
-    const { assignor: protocol, members, topology } = group.described
+    const { assignor: protocol, members } = group.described
     const partitions = this.#progressOf(group).map(
       ({ topic, partition, position, end = null, stuckMs }) => {
         const { committed = null, lag = null, memberId: member = null, shared = null } = position
@@ -198,14 +194,13 @@ export class VisibleStatus {
     const offsets = this.#progressOf(group).map(({ topic, partition, position }) => {
       return { topic, partition, metadata: position.metadata ?? '' }
     })
-    const visibleNames = new Set(this.#names.values())
-    const named = (topics: readonly (string | { readonly name: string })[]): readonly string[] =>
-      topics
-        .map((each) => (typeof each === 'string' ? each : each.name))
-        .filter((name) => visibleNames.has(name))
+    const { streams: hooks } = this.#access.shared.hooks
+    const application = hooks?.describe(group.described, offsets, new Set(this.#names.values()))
+    const { watermarks = [], operators = [], topology = [] } = application ?? {}
     return {
       ...this.#groupSummary(group),
-      ...applicationStatus(offsets, topology?.subtopologies),
+      watermarks,
+      operators,
       protocol,
       members: members.map(({ memberId: id, clientId, host, assignment, streams }) => ({
         id,
@@ -222,16 +217,7 @@ export class VisibleStatus {
           ? one.partition - other.partition
           : one.topic.localeCompare(other.topic),
       ),
-      topology: (topology?.subtopologies ?? []).map((part) => ({
-        id: part.id,
-        reads: [
-          ...named([...part.sourceTopics, ...part.repartitionSourceTopics]),
-          ...part.sourcePatterns,
-        ],
-        writes: named(part.repartitionSinkTopics),
-        outputs: named(outputTopicsOf(members[0]?.streams?.clientTags ?? {}, part.id)),
-        changelogs: named(part.changelogTopics),
-      })),
+      topology,
     }
   }
 
@@ -279,14 +265,14 @@ export class VisibleStatus {
 
   #retentionOf(name: string): TopicView['retention'] {
     if (!this.#access.canDescribe('topic', name, 'describe-configs')) return null
-    const { started, listen } = this.#access.shared
+    const { started, listen, hooks } = this.#access.shared
     const image = started.node.internals().metadata.current()
     const node = { nodeId: listen.nodeId, settings: started.settings }
     return {
       cleanupPolicy: topicSetting(image, node, { name, key: 'cleanup.policy' }),
       ms: topicSetting(image, node, { name, key: 'retention.ms' }),
       bytes: topicSetting(image, node, { name, key: 'retention.bytes' }),
-      isTiered: isRemoteStorageEnabled(image, name),
+      isTiered: hooks.isTiered?.(image, name) === true,
     }
   }
 
@@ -341,6 +327,7 @@ export class VisibleStatus {
     described,
     positions,
   }: PolledGroup): readonly (PartitionProgress & { readonly position: GroupPosition })[] {
+    const { streams } = this.#access.shared.hooks
     const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
     return positions.flatMap((position) => {
       const { topicId, partition, offset, memberId = '' } = position
@@ -350,7 +337,7 @@ export class VisibleStatus {
       const stuckMs = Math.round(position.stuckMs)
       const owner = clients.get(memberId)
       const awaitsWatermark =
-        stuckMs > 0 && decodeReport(position.metadata ?? '')?.isWaiting === true
+        stuckMs > 0 && streams?.awaitsWatermark(position.metadata ?? '') === true
       return topic === undefined
         ? []
         : {

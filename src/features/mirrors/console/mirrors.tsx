@@ -1,6 +1,6 @@
 /** The Mirrors page: each source cluster, with the state and lag of its mirror topics. */
 import type { VNode } from 'preact'
-import type { MirrorView } from '../../../protocol/http/core/operator-views.ts'
+import type { MirrorView } from '../endpoints.ts'
 import {
   Badge,
   Loaded,

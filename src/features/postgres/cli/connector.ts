@@ -1,7 +1,7 @@
 /** `sluice connector …`: runs, lists and removes the PostgreSQL connectors. Only a command that needs the driver loads it. */
 import { type Command, Option } from 'commander'
 import { type ChangeFormat } from '../core/change-records.ts'
-import { connectorFinding, formatLag } from './check-connectors.ts'
+import { connectorFinding, formatLag } from '../admin/check-connectors.ts'
 import { formatDuration } from '../../../app/doctor/format-units.ts'
 import { CommandError } from '../../../app/operations/failure.ts'
 import { parseInteger } from '../../../app/operations/integers.ts'

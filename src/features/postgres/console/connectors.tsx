@@ -1,6 +1,6 @@
 /** The Connectors page: the PostgreSQL sources and sinks, with their state, lag and errors. */
 import type { VNode } from 'preact'
-import type { ConnectorRow } from '../core/connector-views.ts'
+import type { ConnectorRow } from '../endpoints.ts'
 import { Badge, Loaded, Message, Note, PageHeader } from '../../../console/components/basics.tsx'
 import { type Column, Table } from '../../../console/components/table.tsx'
 import { ago, count, counted, duration, size } from '../../../console/format.ts'

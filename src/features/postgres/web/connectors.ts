@@ -1,5 +1,5 @@
 /** The endpoint for PostgreSQL connectors. A connector has the ACLs of its state topic. */
-import { connectorFinding } from '../cli/check-connectors.ts'
+import { connectorFinding } from '../admin/check-connectors.ts'
 import { readConnectors } from '../sdk/status.ts'
 import { type Handlers } from '../../../app/web/api/handlers.ts'
 

@@ -12,6 +12,7 @@ import {
 } from '../../../console/components/change.tsx'
 import { positionOf, time } from '../../../console/format.ts'
 import { parseHeaders, recordForm } from '../../../console/records/record-form.ts'
+import { useSchemas } from '../../../console/console-feature.ts'
 
 const endpoint = 'PUT /topics/{topic}/schedules'
 
@@ -62,6 +63,7 @@ export function SetSchedule(): VNode {
 }
 
 export function EditSchedule({ topic, name }: Pick<ScheduleView, 'topic' | 'name'>): VNode {
+  const { loadChoices } = useSchemas()
   return (
     <EditButton
       title={`Update ${name}`}
@@ -72,7 +74,7 @@ export function EditSchedule({ topic, name }: Pick<ScheduleView, 'topic' | 'name
             input: { name, logicalTypes: true },
           }),
           // Without the registry, the record can still be kept or edited as bytes.
-          callApi('GET /topics/{topic}/schemas', { name: topic }).catch(() => undefined),
+          loadChoices(topic).catch(() => undefined),
         ])
         const form = recordForm(schedule, schemas)
         return {

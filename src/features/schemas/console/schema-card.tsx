@@ -1,7 +1,7 @@
 /** The text of one schema version, with its format and ID. */
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
-import type { SubjectView } from '../core/views/schema-views.ts'
+import type { SubjectView } from '../endpoints.ts'
 import { Badge, Copy } from '../../../console/components/basics.tsx'
 import { Code } from '../../../console/components/code.tsx'
 import { size } from '../../../console/format.ts'

@@ -1,6 +1,6 @@
 /** The dialogs that register a schema and change a compatibility level. The dry run of a registration is its check. */
 import type { VNode } from 'preact'
-import type { SubjectView, VersionRow } from '../core/views/schema-views.ts'
+import type { SubjectView, VersionRow } from '../endpoints.ts'
 import { ChangeButton, parsePairs } from '../../../console/components/change.tsx'
 import { link } from '../../../console/route.ts'
 import { layoutOf, referenceLines, typeNames } from './schema-text.ts'

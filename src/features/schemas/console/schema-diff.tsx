@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
-import type { SubjectView } from '../core/views/schema-views.ts'
+import type { SubjectView } from '../endpoints.ts'
 import { Badge, Note } from '../../../console/components/basics.tsx'
 import { highlighted } from '../../../console/components/code.tsx'
 import { count, counted } from '../../../console/format.ts'

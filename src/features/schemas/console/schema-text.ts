@@ -1,5 +1,5 @@
 /** The names and the layout with which schemas are shown. */
-import type { SubjectView, VersionRow } from '../core/views/schema-views.ts'
+import type { SubjectView, VersionRow } from '../endpoints.ts'
 import type { Language } from '../../../console/components/code.tsx'
 import { indentJson, whyNotJson } from '../../../console/records/record-text.ts'
 

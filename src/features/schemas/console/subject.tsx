@@ -1,7 +1,7 @@
 /** The page of one subject: its versions, the text and references of one version, and the diff between two. */
 import type { VNode } from 'preact'
 import { useRef } from 'preact/hooks'
-import type { SubjectView } from '../core/views/schema-views.ts'
+import type { SubjectView } from '../endpoints.ts'
 import { Loaded, PageHeader, ResourceLink, Section } from '../../../console/components/basics.tsx'
 import { Table } from '../../../console/components/table.tsx'
 import { Tiles } from '../../../console/components/tiles.tsx'

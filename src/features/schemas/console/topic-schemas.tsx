@@ -1,6 +1,6 @@
 /** The Schemas tab of a topic: the latest schemas of its values and keys. */
 import type { VNode } from 'preact'
-import type { VersionRow } from '../core/views/schema-views.ts'
+import type { VersionRow } from '../endpoints.ts'
 import { Loaded, Section } from '../../../console/components/basics.tsx'
 import { useQuery } from '../../../console/use-query.ts'
 import { SchemaCard } from './schema-card.tsx'

@@ -1,6 +1,6 @@
 /** Tables of schema versions, and links to a version and to a schema ID. */
 import type { ComponentChildren, VNode } from 'preact'
-import type { VersionRow } from '../core/views/schema-views.ts'
+import type { VersionRow } from '../endpoints.ts'
 import { Badge } from '../../../console/components/basics.tsx'
 import { Table } from '../../../console/components/table.tsx'
 import { escapeControls } from '../../../console/format.ts'

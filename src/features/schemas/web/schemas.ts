@@ -10,7 +10,7 @@ import {
 import { validateSubject } from '../core/registry/registration.ts'
 import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 import { commandLine, shellWord } from '../../../base/command-line.ts'
-import { type SubjectView, type VersionRow } from '../core/views/schema-views.ts'
+import { type SubjectView, type VersionRow } from '../endpoints.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
 import { requirePermission } from '../../../app/web/status/visible-status.ts'

@@ -11,36 +11,18 @@ import { schemaHeaderBytes, schemaIdAt } from '../../../protocol/core/record/sch
 import { interpretedValidator } from '../host/json-interpreter.ts'
 import { recordJson, type RecordJson } from '../host/record-json.ts'
 import { type WriterSchema } from '../ports/schema-codec.ts'
-import { type ReadableValue } from '../../../app/operations/record-schemas.ts'
 import { decodedValueCountMax } from '../../../app/web/records/shown-record.ts'
-
-export interface ThreadSchemas {
-  /** Null for an ID that was looked up and is not registered. */
-  readonly byId: ReadonlyMap<number, WriterSchema | null>
-  /** Whether the caller will look up further IDs. */
-  readonly mayLookUp: boolean
-  readonly logicalTypes: boolean
-}
-
-type RecordField = ReadableValue & { readonly side: 'key' | 'value' }
-
-export interface EncodeRequest {
-  readonly schemas: ThreadSchemas
-  readonly values: readonly RecordField[]
-}
-
-/** The bytes of each value, up to the first that does not match its schema. */
-export interface EncodeResult {
-  readonly encoded: readonly Uint8Array[]
-  readonly mismatch?: string
-}
+import {
+  type EncodeResult,
+  type RecordField,
+  type ThreadCodecs,
+  type ThreadSchemas,
+} from '../../../app/web/records/thread-codecs.ts'
 
 const parsed = new RecentMap<string, { readonly source: string; readonly codec: RecordJson }>(100)
 
-export class ThreadCodecs {
-  /** The IDs in decoded bytes that the caller has not looked up yet. */
+export class SchemaCodecs implements ThreadCodecs {
   readonly missingIds = new Set<number>()
-  /** How many keys and values had a registered schema. */
   decodedCount = 0
   readonly #schemas: ThreadSchemas
   /** The codec of each schema, or the reason why there is none. */
@@ -92,12 +74,13 @@ export class ThreadCodecs {
 
   #parse(id: number): RecordJson | string {
     const { byId, logicalTypes } = this.#schemas
-    const writer = byId.get(id) ?? null
-    if (writer === null) return `names schema ${id}, which is not registered`
-    const [key, source] = [`${id} ${String(logicalTypes)}`, JSON.stringify(writer)]
+    const source = byId.get(id) ?? null
+    if (source === null) return `names schema ${id}, which is not registered`
+    const key = `${id} ${String(logicalTypes)}`
     const known = parsed.get(key)
     if (known?.source === source) return known.codec
     try {
+      const writer = JSON.parse(source) as WriterSchema
       const plain = recordJson(id, writer, { logicalTypes })
       const codec =
         writer.schema.type === 'JSON' ? { ...plain, write: jsonWriter(id, writer) } : plain

@@ -1,7 +1,7 @@
 /** The Streams page: each application, with its topology and the tasks of its instances. */
 import type { VNode } from 'preact'
 import { PageHeader, Loaded, ResourceLink, Section } from '../../../console/components/basics.tsx'
-import { EventTime } from '../../../console/components/event-time.tsx'
+import { EventTime } from './event-time.tsx'
 import { Topology } from './topology.tsx'
 import {
   EmptyText,

@@ -1,7 +1,7 @@
 /** The page of one Iceberg table: its figures, its location, the lines that query it, and its partitions. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
-import type { TableView } from '../core/views/table-views.ts'
+import type { TableView } from '../endpoints.ts'
 import {
   Badge,
   Choice,

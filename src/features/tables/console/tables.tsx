@@ -1,6 +1,6 @@
 /** The Tables page: the Iceberg tables of all topics, with their state, lag and invalid rows. */
 import type { VNode } from 'preact'
-import type { TableRow } from '../core/views/table-views.ts'
+import type { TableRow } from '../endpoints.ts'
 import {
   Badge,
   FilterInput,

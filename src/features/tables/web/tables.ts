@@ -8,7 +8,7 @@ import {
   tableActionOperations,
 } from '../core/api/tables.ts'
 import { catalogPath } from '../core/catalog.ts'
-import { type TableRow } from '../core/views/table-views.ts'
+import { type TableRow } from '../endpoints.ts'
 import { parseCatalogUrl, tableSnippets } from '../admin/table-snippets.ts'
 import { describeTableAction, tableNotes } from '../admin/table-status.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'

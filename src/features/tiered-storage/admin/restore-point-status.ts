@@ -2,7 +2,7 @@
 import { describeGaps } from '../core/backup/partial-point.ts'
 import { type PointDocument, pointDocument } from '../core/backup/restore-point.ts'
 import { bytesOf } from '../core/tiered/manifest.ts'
-import { type RestorePointView } from '../../../protocol/http/core/operator-views.ts'
+import { type RestorePointView } from '../endpoints.ts'
 import {
   describeCorruption,
   type FoundSeries,

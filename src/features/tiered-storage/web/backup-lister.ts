@@ -3,7 +3,7 @@
  * one manifest per partition, so all callers share it. The caller of `recent` must filter the result by ACLs.
  */
 import { commandLine } from '../../../base/command-line.ts'
-import { type BackupsView } from '../../../protocol/http/core/operator-views.ts'
+import { type BackupsView } from '../endpoints.ts'
 import { HttpError } from '../../../protocol/http/routes.ts'
 import { BackupReader } from '../restore/backup-reader.ts'
 import { describeUnreadable } from '../restore/choose-backups.ts'

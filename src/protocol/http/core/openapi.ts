@@ -1,5 +1,6 @@
 /** Generates the OpenAPI 3.1 document from the endpoint table. */
-import { type Endpoint, endpoints } from './endpoints.ts'
+import { endpoints } from './endpoints.ts'
+import { type Endpoint } from './endpoint.ts'
 import { flag, type Schema, text } from './json-schema.ts'
 import { errorView } from './views.ts'
 

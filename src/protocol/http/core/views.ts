@@ -97,6 +97,42 @@ export const brokerView = object({
 })
 export type BrokerView = Json<typeof brokerView>
 
+const directoryView = object({
+  path: text,
+  state: described('online, low, full or offline.', text),
+  bytes: described('Total size of the logs in this directory.', integer),
+  logCount: integer,
+  freeBytes: nullable(integer),
+  totalBytes: nullable(integer),
+  scrubbedShare: described('Completed fraction of the current scrubber pass.', nullable(real)),
+  lastScrubAtMs: nullable(integer),
+  corruptRangeCount: nullable(integer),
+})
+
+export const brokerDetailView = object({
+  broker: brokerView,
+  directories: described('Null if the broker does not respond.', nullable(list(directoryView))),
+  partitions: described(
+    'The replicas on this broker, of the topics that the caller may describe.',
+    list(
+      object({
+        topic: text,
+        partition: integer,
+        isInternal: flag,
+        isLeader: flag,
+        isInSync: flag,
+        isDemoted: described('It is in the ISR only if the partition needs it.', flag),
+        path: nullable(text),
+        movingTo: described('The target directory of a move in progress.', nullable(text)),
+        bytes: nullable(integer),
+        endOffset: nullable(integer),
+        offsetLag: nullable(integer),
+      }),
+    ),
+  ),
+})
+export type BrokerDetailView = Json<typeof brokerDetailView>
+
 const lagFields = {
   lag: described(
     'Unless isLagKnown, it includes the last known lag of some partitions, or nothing for them.',
@@ -194,6 +230,11 @@ export const schemaFields = {
   ),
   valueMessage: described('The Protobuf message. Default: the first in the schema.', text),
 }
+
+export const logicalTypes = described(
+  'Represents Avro decimals, dates, times and timestamps as readable strings. Default: false.',
+  flag,
+)
 
 const readableView = described(
   'The decoded JSON as a string, if a registered schema decodes the bytes.',
@@ -457,6 +498,11 @@ export const aclView = object({
 export const quotaEntity = { user: text, clientId: text, ip: text }
 
 export const quotaView = object({ quotas: dictionary(real) }, quotaEntity)
+
+export const snapshot = described(
+  'The `snapshot` of a dry run. The change then affects what the dry run showed, and no records that arrived since.',
+  text,
+)
 
 export const changeView = object(
   {

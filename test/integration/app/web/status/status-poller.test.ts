@@ -8,6 +8,8 @@ import { type Ports } from '../../../../../src/ports/ports.ts'
 import { type ListenOptions } from '../../../../../src/ports/transport.ts'
 import { type PortsHook } from '../../../../../src/testkit/sim/sim-cluster.ts'
 import { withBrokers } from '../../../log/broker/broker-fixture.ts'
+import { webFeatures } from '../../../../../src/features/web.ts'
+import { hooksOf } from '../../../../../src/app/web/web-feature.ts'
 
 test('once a broker has returned, no request gets the status from its outage', async () => {
   // The ports and listeners of node 1, which serves the console.
@@ -30,7 +32,7 @@ test('once a broker has returned, no request gets the status from its outage', a
       const node = present(running, 'a running node')
       const third = present(cluster.nodes[2], 'node 3')
       const started = { node, settings, ports: present(ownPorts, 'ports'), listeners }
-      const shared = new WebContext(started, {} as never)
+      const shared = new WebContext(started, { hooks: hooksOf(webFeatures) } as never)
       const poller = shared.service(StatusPoller)
       const registration = (): { readonly epoch: number; readonly isFenced: boolean } =>
         present(node.internals().metadata.current().brokers.get(nodeId(3)), 'broker 3')

@@ -1,6 +1,6 @@
 /** What `doctor` makes of a connector's last report. */
 import { expect, test } from 'vitest'
-import { checkConnectors } from '../../../../../src/features/postgres/cli/check-connectors.ts'
+import { checkConnectors } from '../../../../../src/features/postgres/admin/check-connectors.ts'
 import { entryRecord } from '../../../../../src/features/postgres/sdk/state-topic.ts'
 import { TestCluster } from '../../../../../src/testkit/index.ts'
 

@@ -27,7 +27,8 @@ test('only internal topics lose the prefix of their application', () => {
 })
 
 test('the console and the site have the same logo', () => {
-  const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
+  const read = (path: string) =>
+    readFileSync(new URL(`../../../../../${path}`, import.meta.url), 'utf8')
   const [shape = 'no path'] = /<path d="[^"]+"/.exec(read('docs/.vitepress/logo.svg')) ?? []
   expect(read('src/console/main.tsx')).toContain(shape)
 })

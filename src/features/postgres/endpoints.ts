@@ -1,4 +1,4 @@
-/** The response schema of the endpoint for PostgreSQL connectors. Null means unknown, as in `views.ts`. */
+/** The JSON API's endpoint for PostgreSQL connectors, with its response schema. */
 import {
   described,
   flag,
@@ -8,9 +8,10 @@ import {
   nullable,
   object,
   text,
-} from '../../../protocol/http/core/json-schema.ts'
+} from '../../protocol/http/core/json-schema.ts'
+import { emptyObject, plainEndpoint } from '../../protocol/http/core/endpoint.ts'
 
-export const connectorRow = object({
+const connectorRow = object({
   name: text,
   kind: described('source or sink.', text),
   state: described('snapshot, running, retrying, failed, stopped, offline or unknown.', text),
@@ -28,3 +29,7 @@ export const connectorRow = object({
   note: described('A condition that needs attention.', nullable(text)),
 })
 export type ConnectorRow = Json<typeof connectorRow>
+
+export const connectorEndpoints = {
+  'GET /connectors': plainEndpoint('PostgreSQL connectors', emptyObject, list(connectorRow)),
+}

@@ -1,11 +1,7 @@
 /** The Tiered storage page: the object store, each broker's uploads, and the restore points and tiered topics in the store. */
 import type { VNode } from 'preact'
-import type {
-  BackupsView,
-  RestorePointView,
-  TieredStorageView,
-} from '../../protocol/http/core/operator-views.ts'
-import { node } from '../api.ts'
+import type { BackupsView, RestorePointView, TieredStorageView } from '../endpoints.ts'
+import { node } from '../../../console/api.ts'
 import {
   Badge,
   Copy,
@@ -17,12 +13,21 @@ import {
   PageHeader,
   ResourceLink,
   Section,
-} from '../components/basics.tsx'
-import { type Column, Table } from '../components/table.tsx'
-import { Tiles } from '../components/tiles.tsx'
-import { useQuery } from '../use-query.ts'
-import { ago, clock, count, dateTime, duration, escapeControls, size, sum } from '../format.ts'
-import { BrokerLink } from './brokers.tsx'
+} from '../../../console/components/basics.tsx'
+import { type Column, Table } from '../../../console/components/table.tsx'
+import { Tiles } from '../../../console/components/tiles.tsx'
+import { useQuery } from '../../../console/use-query.ts'
+import {
+  ago,
+  clock,
+  count,
+  dateTime,
+  duration,
+  escapeControls,
+  size,
+  sum,
+} from '../../../console/format.ts'
+import { BrokerLink } from '../../../console/pages/brokers.tsx'
 
 export function TieredStorage(): VNode {
   const result = useQuery('GET /tiered-storage', {}, 4000)

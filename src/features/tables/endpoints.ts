@@ -1,4 +1,4 @@
-/** The request and response schemas of the endpoints for Iceberg tables. Null means unknown, as in `views.ts`. */
+/** The JSON API's endpoints for Iceberg tables, with their request and response schemas. */
 import {
   described,
   integer,
@@ -8,7 +8,8 @@ import {
   object,
   real,
   text,
-} from '../../../../protocol/http/core/json-schema.ts'
+} from '../../protocol/http/core/json-schema.ts'
+import { changeEndpoint, emptyObject, plainEndpoint } from '../../protocol/http/core/endpoint.ts'
 
 const contentsView = object({
   location: text,
@@ -38,15 +39,15 @@ const rowFields = {
   notes: described('Conditions that need attention.', list(text)),
 }
 
-export const tableRow = object(rowFields)
+const tableRow = object(rowFields)
 export type TableRow = Json<typeof tableRow>
 
-export const tableQuery = object(
+const tableQuery = object(
   {},
   { catalog: described("The catalog's URL in the snippets. Default: from the Host header.", text) },
 )
 
-export const tableView = object({
+const tableView = object({
   ...rowFields,
   partitions: list(
     object({
@@ -62,3 +63,16 @@ export const tableView = object({
   ),
 })
 export type TableView = Json<typeof tableView>
+
+export const tableEndpoints = {
+  'GET /tables': plainEndpoint('Iceberg tables', emptyObject, list(tableRow)),
+  'GET /tables/{table}': plainEndpoint(
+    'One Iceberg table, with its partitions and the lines that query it',
+    tableQuery,
+    tableView,
+  ),
+  'POST /tables/{table}/flush': changeEndpoint('Commits the acknowledged records', emptyObject),
+  'POST /tables/{table}/resume': changeEndpoint('Resumes the paused partitions', emptyObject),
+  'POST /tables/{table}/rebuild': changeEndpoint('Fills a table again', emptyObject),
+  'DELETE /tables/{table}': changeEndpoint('Deletes a table that has no writer', emptyObject),
+}

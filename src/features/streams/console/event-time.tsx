@@ -1,9 +1,9 @@
 /** The watermarks of a Streams application, and the records that its operators have discarded. */
 import type { VNode } from 'preact'
-import type { GroupView } from '../../protocol/http/core/views.ts'
-import { count, dateTime, escapeControls } from '../format.ts'
-import { Note, ResourceLink } from './basics.tsx'
-import { Table } from './table.tsx'
+import type { GroupView } from '../../../protocol/http/core/views.ts'
+import { count, dateTime, escapeControls } from '../../../console/format.ts'
+import { Note, ResourceLink } from '../../../console/components/basics.tsx'
+import { Table } from '../../../console/components/table.tsx'
 
 export function EventTime({
   group: { operators, watermarks },

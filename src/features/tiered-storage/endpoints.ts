@@ -1,74 +1,18 @@
-/** The response schemas of the endpoints for one broker, mirrors, tiered storage and backups. Null is as in `views.ts`. */
+/** The JSON API's endpoints for tiered storage and backups, with their response schemas. */
+import { emptyObject, plainEndpoint } from '../../protocol/http/core/endpoint.ts'
 import {
   described,
   enumOf,
   flag,
   integer,
-  type Json,
   list,
   nullable,
   object,
   real,
   text,
-} from './json-schema.ts'
-import { brokerView } from './views.ts'
-
-const directoryView = object({
-  path: text,
-  state: described('online, low, full or offline.', text),
-  bytes: described('Total size of the logs in this directory.', integer),
-  logCount: integer,
-  freeBytes: nullable(integer),
-  totalBytes: nullable(integer),
-  scrubbedShare: described('Completed fraction of the current scrubber pass.', nullable(real)),
-  lastScrubAtMs: nullable(integer),
-  corruptRangeCount: nullable(integer),
-})
-
-export const brokerDetailView = object({
-  broker: brokerView,
-  directories: described('Null if the broker does not respond.', nullable(list(directoryView))),
-  partitions: described(
-    'The replicas on this broker, of the topics that the caller may describe.',
-    list(
-      object({
-        topic: text,
-        partition: integer,
-        isInternal: flag,
-        isLeader: flag,
-        isInSync: flag,
-        isDemoted: described('It is in the ISR only if the partition needs it.', flag),
-        path: nullable(text),
-        movingTo: described('The target directory of a move in progress.', nullable(text)),
-        bytes: nullable(integer),
-        endOffset: nullable(integer),
-        offsetLag: nullable(integer),
-      }),
-    ),
-  ),
-})
-export type BrokerDetailView = Json<typeof brokerDetailView>
-
-export const mirrorView = object({
-  sourceId: described('The cluster ID of the source.', text),
-  from: described('The bootstrap addresses of the source.', text),
-  pattern: text,
-  phase: described('running, ending or stopped.', text),
-  notes: described('Conditions that need attention.', list(text)),
-  topics: list(
-    object({
-      name: text,
-      partitionCount: integer,
-      state: described('stopped, waiting, behind, promoting, caught-up or promoted.', text),
-      endOffset: described('Summed over all partitions.', nullable(integer)),
-      lag: nullable(integer),
-      openTransactionCount: nullable(integer),
-    }),
-  ),
-})
-export type MirrorView = Json<typeof mirrorView>
-
-export const tieredStorageView = object({
+  type Json,
+} from '../../protocol/http/core/json-schema.ts'
+const tieredStorageView = object({
   findings: described(
     'The object store findings of the health checks. Empty if the cluster has no object store.',
     list(object({ ok: flag, message: text })),
@@ -112,7 +56,7 @@ const restorePointView = object({
 })
 export type RestorePointView = Json<typeof restorePointView>
 
-export const backupsView = object({
+const backupsView = object({
   url: described('Empty if this node has no object store.', text),
   listedAtMs: real,
   backups: list(
@@ -138,3 +82,16 @@ export const backupsView = object({
   restorePointProblems: described('Corrupt or unreadable restore points.', list(text)),
 })
 export type BackupsView = Json<typeof backupsView>
+
+export const tieredStorageEndpoints = {
+  'GET /tiered-storage': plainEndpoint(
+    'The state of the object store on each broker',
+    emptyObject,
+    tieredStorageView,
+  ),
+  'GET /backups': plainEndpoint(
+    'The newest restore points and the tiered topics in the object store of this node; a listing is reused for 10 s or more',
+    emptyObject,
+    backupsView,
+  ),
+}

@@ -1,0 +1,46 @@
+/** How an endpoint of the JSON API is declared, in `endpoints.ts` here and in that of each feature. */
+import { object, type Schema } from './json-schema.ts'
+import { changeView, type ChangeView } from './views.ts'
+
+export interface Endpoint {
+  readonly summary: string
+  /** The query parameters for GET, and the body for other methods. */
+  readonly takes: Schema
+  readonly gives: Schema
+  /**
+   * A `records` endpoint exposes record contents. A `change` endpoint mutates state, and previews the change with
+   * `?dryRun=true`.
+   */
+  readonly kind: 'plain' | 'records' | 'change'
+  /** Default: that of a route. */
+  readonly bodyBytesMax?: number
+}
+
+export interface Row<T, G, K> {
+  readonly summary: string
+  readonly takes: Schema<T>
+  readonly gives: Schema<G>
+  readonly kind: K
+}
+
+export const emptyObject = object({})
+
+export function plainEndpoint<T, G>(
+  summary: string,
+  takes: Schema<T>,
+  gives: Schema<G>,
+): Row<T, G, 'plain'> {
+  return { summary, takes, gives, kind: 'plain' }
+}
+
+export function recordsEndpoint<T, G>(
+  summary: string,
+  takes: Schema<T>,
+  gives: Schema<G>,
+): Row<T, G, 'records'> {
+  return { summary, takes, gives, kind: 'records' }
+}
+
+export function changeEndpoint<T>(summary: string, takes: Schema<T>): Row<T, ChangeView, 'change'> {
+  return { summary, takes, gives: changeView, kind: 'change' }
+}
