@@ -66,7 +66,7 @@ export interface BrokerService {
   readonly backlogs?: Backlogs
   readonly compactionHolds?: CompactionHolds
   readonly remoteLog?: RemoteLog
-  readonly schemas?: SchemaRequirements
+  readonly schemas?: SchemaLookups
 }
 
 /** Returns why a topic may not get more partitions without `force`, if there is a reason. */
@@ -108,6 +108,11 @@ export interface RemoteLog {
   readonly stateOf: (directory: string) => ObjectStoreState | undefined
   /** Starts the uploads, once the upkeep of the local logs has started. */
   readonly start: () => void
+}
+
+export interface SchemaLookups extends SchemaRequirements {
+  /** Queries the registry for the IDs of a subject's versions that are not deleted. */
+  readonly idsOf: (subject: string, deadlineAtMs: number) => Promise<Outcome<readonly number[]>>
 }
 
 /** A group's committed offset in one partition. */

@@ -1,6 +1,7 @@
 /** Runs the schema registry on a broker, reserves its topic, and validates the records of topics that require a schema. */
 import { type ServiceDeps } from '../../../log/broker/broker-feature.ts'
 import {
+  type SchemaLookups,
   type BrokerService,
   type ServiceHandler,
   type ServiceHandlers,
@@ -16,7 +17,6 @@ import { isRegistryTopic } from '../core/schemas-topic.ts'
 import { validationKeys } from '../settings.ts'
 import { decompressedLog } from './decompressed-log.ts'
 import { SchemaRegistry } from './schema-registry.ts'
-import { type SchemaRequirements } from '../../../log/partitions/core/schema-requirements.ts'
 import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 
 export class SchemaService implements BrokerService {
@@ -39,7 +39,7 @@ export class SchemaService implements BrokerService {
     },
   }
 
-  readonly schemas: SchemaRequirements = {
+  readonly schemas: SchemaLookups = {
     isRegistryTopic: (topic) => isRegistryTopic(this.#deps.metadata.current(), topic),
     settingOf: (config, side) => (config[validationKeys[side]] ? validationKeys[side] : undefined),
     subjectOf,

@@ -1,6 +1,5 @@
 /** What topics require of the schemas of their records, for a writer in the broker that checks a record long before it appends it. */
 import { type TopicConfig } from '../../../config/settings/topic-settings.ts'
-import { type Outcome } from '../../../protocol/core/api/error-code.ts'
 
 export type RecordSide = 'key' | 'value'
 
@@ -11,6 +10,4 @@ export interface SchemaRequirements {
   readonly settingOf: (config: TopicConfig, side: RecordSide) => string | undefined
   /** The subject to which such an ID must belong. */
   readonly subjectOf: (topic: string, side: RecordSide) => string
-  /** Queries the registry for the IDs of a subject's versions that are not deleted. */
-  readonly idsOf: (subject: string, deadlineAtMs: number) => Promise<Outcome<readonly number[]>>
 }

@@ -12,7 +12,7 @@ import { type Notifier } from '../../../../runtime/notifier.ts'
 import { type Lifecycle } from '../../../../runtime/lifecycle.ts'
 import { type LeaderCalls } from '../../../../log/state-machine/leader-calls.ts'
 import { type ReplicaLog } from '../../../../log/state-machine/replica-log.ts'
-import { type SchemaRequirements } from '../../../../log/partitions/core/schema-requirements.ts'
+import { type SchemaLookups } from '../../../../log/broker/broker-services.ts'
 
 export interface ScheduleDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
@@ -35,7 +35,7 @@ export interface ScheduleDeps {
     deadlineAtMs: number,
   ) => Promise<Outcome<readonly boolean[]>>
   /** Returns undefined if the broker has no schema registry. */
-  readonly schemas: () => SchemaRequirements | undefined
+  readonly schemas: () => SchemaLookups | undefined
 }
 
 /** One replica of a partition of `__scheduled`. */

@@ -10,7 +10,7 @@ import {
 } from '../../../../property/tables/encoded-table.ts'
 import { randomTopic } from '../../../../property/tables/random-topic.ts'
 
-const source = (path: string): URL => new URL(`../../../../src/${path}`, import.meta.url)
+const source = (path: string): URL => new URL(`../../../../../src/${path}`, import.meta.url)
 const programOf = (code: string): URL =>
   new URL(
     `data:text/javascript,${encodeURIComponent(`import { parentPort } from 'node:worker_threads'; ${code}`)}`,
@@ -61,7 +61,7 @@ test.each(['app/server/serve.ts', 'app/sdk/index.ts'])(
     }
     expect(loaded.size).toBeGreaterThan(100)
     const perRecord =
-      /hyparquet|parquet\/(?!thread-encoder)|engine\/rows|(avro|json|protobuf)-rows|rows\/encoding/
+      /hyparquet|tables\/host\/(?!thread-encoder)|tables\/broker\/rows|(avro|json|protobuf)-rows|rows\/encoding/
     expect([...loaded].filter((name) => perRecord.test(name.replace(source('').href, '')))).toEqual(
       [],
     )

@@ -6,7 +6,7 @@ test('every file that creates a topic is one whose topics the application has', 
   const root = new URL('../../../../../../src/', import.meta.url)
   const creates = /^(?! *\/?\*).*(admin\.createTopic\(|'create-topics', |[cC]reateTopics\()/m
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
-    .filter((file) => /^(core|engine|edge|app)\/.*\.ts$/.test(file))
+    .filter((file) => file.endsWith('.ts') && !/^(testkit|console)\//.test(file))
     .filter((file) => creates.test(readFileSync(new URL(file, root), 'utf8')))
   // A new file here needs a role in `cluster/ownership/core` and a use in `application.ts`, unless a user names the topic.
   const ofUsers = [
@@ -23,16 +23,15 @@ test('every file that creates a topic is one whose topics the application has', 
     'features/queues/client/jobs/queue-declarer.ts',
   ]
   expect(files.filter((file) => !ofUsers.includes(file)).toSorted()).toEqual([
-    'features/postgres/sdk/status-reporter.ts',
     'features/mirrors/core/controller/sync.ts',
-    'features/schemas/core/controller.ts',
-    'log/broker/broker.ts',
-    'log/broker/handlers/auto-create.ts',
-    'log/broker/handlers/find-coordinator.ts',
+    'features/postgres/sdk/status-reporter.ts',
     'features/queues/client/admin/dead-letter-topic.ts',
     'features/queues/client/worker/retry-topic.ts',
-    'log/coordinators/heartbeat-handler.ts',
-    'node/client/audit-topic.ts',
+    'features/schemas/core/controller.ts',
+    'features/streams/broker/streams-groups.ts',
     'features/streams/client/plan/task-planner.ts',
+    'log/broker/handlers/auto-create.ts',
+    'log/broker/handlers/find-coordinator.ts',
+    'node/client/audit-topic.ts',
   ])
 })
