@@ -50,9 +50,10 @@ const steps: readonly Step[] = [
     command: [tool('oxlint/bin/oxlint'), '-c', `${lint}/oxlint-tests.json`, 'test'],
   },
   {
-    name: 'types of base, core, engine and sim without Node APIs',
+    name: 'types of the pure and portable code without Node APIs',
     command: [...tsc, `${lint}/tsconfig.pure.json`],
   },
+  { name: 'types without any feature', command: ['scripts/without-feature.ts', '--types', 'all'] },
   { name: 'format', command: [tool('oxfmt/bin/oxfmt'), '--check', '.'] },
   {
     name: 'layers, cycles and orphans',

@@ -7,6 +7,7 @@
  */
 import { randomInt } from 'node:crypto'
 import { globSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
 import { parseArgs } from 'node:util'
 import { seededRandom } from '../src/base/random.ts'
 import { applicationNames } from '../test/interop/apps/run-applications.ts'
@@ -25,6 +26,10 @@ const recommendedOrder = 'bbbccC'
 
 /** The interoperability tests that every release runs: Kafka's clients in four languages, and its tools. */
 const kafkaClientTests = /\/(kafka-clients|kafka-tools|languages)\.test\.ts$/
+
+const features = globSync('src/features/*/README.md', { cwd: root }).map((path) =>
+  basename(dirname(path)),
+)
 
 /** The checks of a fixed size come first, so that the samples after them can make up for a slow host. */
 export const checks: readonly Check[] = [
@@ -50,6 +55,12 @@ export const checks: readonly Check[] = [
     name: 'broken-frames',
     minutes: 1,
     commands: ({ seed }) => [`npm run broken-frames -- --seed ${seed}`],
+  },
+  {
+    name: 'without-features',
+    minutes: 3,
+    commands: ({ seed }) =>
+      ['all', ...shuffled(features, seed)].map((name) => `node scripts/without-feature.ts ${name}`),
   },
   {
     name: 'upgrade',
