@@ -1,6 +1,6 @@
 /** The console's entry point. It authenticates the user, then renders the layout with the page that the URL selects. */
 import { effect, signal } from '@preact/signals'
-import { render, type VNode } from 'preact'
+import { render, type VNode, type ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import type { NodeView } from '../protocol/http/core/views.ts'
 import { apiErrorOf, accessError, logIn, logOut, node } from './api.ts'
@@ -19,10 +19,9 @@ import { Transactions } from './pages/transactions.tsx'
 import { Why } from './pages/why.tsx'
 import { Choice, PageHeader } from './components/basics.tsx'
 import { Changes } from './components/change.tsx'
-import { Menu } from './components/menu.tsx'
 import { NodeWarning } from './components/node-warning.tsx'
 import { escapeControls } from './format.ts'
-import { route } from './route.ts'
+import { route, link } from './route.ts'
 import { consoleFeatures } from '../features/console.tsx'
 import { Features, type Page } from './console-feature.ts'
 
@@ -144,6 +143,36 @@ function Frame({ info }: { readonly info: NodeView }): VNode {
       </footer>
       <Changes />
     </div>
+  )
+}
+
+/** The menu of pages. On a narrow screen it is one row that scrolls. */
+function Menu(props: {
+  readonly pages: readonly Page[]
+  readonly current: string
+  readonly children: ComponentChildren
+}): VNode {
+  const list = useRef<HTMLUListElement>(null)
+  useEffect(() => {
+    const item = list.current?.querySelector<HTMLElement>('[aria-current]')
+    if (item) list.current?.scrollTo({ left: item.offsetLeft - 120 })
+  }, [props.current])
+  return (
+    <nav class="menu" aria-label="Pages">
+      {props.children}
+      <ul ref={list}>
+        {props.pages.map(({ name, label, icon = 'M6 6h12v12H6z' }) => (
+          <li>
+            <a href={link([name])} aria-current={name === props.current ? 'page' : undefined}>
+              <svg viewBox="0 0 24 24" aria-hidden="true">
+                <path d={icon} />
+              </svg>
+              {label ?? name.replace(/^./, (first) => first.toUpperCase())}
+            </a>
+          </li>
+        ))}
+      </ul>
+    </nav>
   )
 }
 

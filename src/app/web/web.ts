@@ -10,11 +10,11 @@ import { SluiceError } from '../../client/errors.ts'
 import { CommandError, describeFailure } from '../operations/failure.ts'
 import { httpProtection } from '../server/http-protection.ts'
 import { type SystemNode } from '../server/system-node.ts'
-import { familyOf } from './route-families.ts'
 import { WebContext, ClusterAccess } from './cluster-access.ts'
 import { StatusPoller } from './status/status-poller.ts'
 import { webFeatures } from '../../features/web.ts'
-import { hooksOf } from './web-feature.ts'
+import { hooksOf, type FamilyRow } from './web-feature.ts'
+import { type RouteFamily } from '../../protocol/http/routes.ts'
 
 export interface Web {
   readonly handle: (request: IncomingMessage, response: ServerResponse) => Promise<void>
@@ -24,6 +24,17 @@ export interface Web {
 interface WebOptions extends Pick<WebContext, 'secretInHeap' | 'scrape'> {
   readonly takeKey: (key: string) => boolean
 }
+
+/** The top-level routing table of the HTTP port. Each route family is loaded by the first request for one of its paths. */
+export const families: readonly FamilyRow[] = [
+  { roots: ['api'], load: async () => (await import('./api/api.ts')).api },
+  { roots: ['metrics'], load: async () => (await import('./metrics.ts')).metricsRoutes },
+  {
+    roots: ['debug'],
+    load: async () => (await import('../../protocol/http/debug.ts')).debugRoutes,
+  },
+  ...webFeatures.flatMap((feature) => feature.families ?? []),
+]
 
 export function openWeb(started: SystemNode, { takeKey: consumeKey, ...ofPort }: WebOptions): Web {
   const { clock, telemetry } = started.ports
@@ -74,4 +85,11 @@ function rejectionOf(cause: unknown): WebRejection | undefined {
   const { code, message, isRetriable } = describeFailure(cause)
   const status = statuses.find(([codes]) => codes.test(code))?.[1] ?? (isRetriable ? 503 : 400)
   return { status, code, message }
+}
+
+/** Any other path goes to the console's family, which serves `/` and returns 404 for unknown paths. */
+async function familyOf(path: string): Promise<RouteFamily<ClusterAccess>> {
+  const root = path.split('/')[1] ?? ''
+  const row = families.find(({ roots }) => roots.includes(root))
+  return row === undefined ? (await import('./pages.ts')).pages : row.load()
 }

@@ -258,3 +258,47 @@ async function toClipboard(text: string, button: HTMLElement): Promise<void> {
   field.remove()
   button.focus()
 }
+
+/** A list of labelled values about one resource. A row whose value is `false` is left out. */
+export function Facts({
+  rows,
+}: {
+  readonly rows: readonly (readonly [string, ComponentChildren])[]
+}): VNode {
+  return (
+    <dl class="sheet">
+      {rows
+        .filter(([, value]) => value !== false)
+        .map(([label, value]) => (
+          <>
+            <dt>{label}</dt>
+            <dd>{value}</dd>
+          </>
+        ))}
+    </dl>
+  )
+}
+
+interface Tile {
+  readonly label: string
+  readonly value: string
+  readonly detail?: string | undefined
+  /** The colour of the detail. */
+  readonly tone?: Tone | undefined
+  readonly href?: string
+}
+
+/** A row of tiles with a page's key figures. */
+export function Tiles({ tiles }: { readonly tiles: readonly Tile[] }): VNode {
+  return (
+    <ul class="tiles" aria-label="Key figures">
+      {tiles.map(({ label, value, detail, tone = 'plain', href }) => (
+        <li>
+          {href === undefined ? <span>{label}</span> : <a href={href}>{label}</a>}
+          <b>{value}</b>
+          <span class={`small ${tone}`}>{detail}</span>
+        </li>
+      ))}
+    </ul>
+  )
+}

@@ -12,10 +12,10 @@ import {
   Section,
   Tabs,
   Toggle,
+  Tiles,
 } from '../components/basics.tsx'
 import { SettingTables } from '../components/settings.tsx'
 import { type Column, Table } from '../components/table.tsx'
-import { Tiles } from '../components/tiles.tsx'
 import { link, route } from '../route.ts'
 import { useQuery } from '../use-query.ts'
 import { ago, count, escapeControls, offset, size, sum } from '../format.ts'

@@ -4,7 +4,5 @@ import { type tableEndpoints } from './endpoints.ts'
 
 export const tables: WebFeature<keyof typeof tableEndpoints> = {
   loadHandlers: async () => (await import('./web/tables.ts')).tableHandlers,
-  families: [
-    { roots: ['iceberg'], load: async () => (await import('./web/iceberg/routes.ts')).catalog },
-  ],
+  families: [{ roots: ['iceberg'], load: async () => (await import('./web/catalog.ts')).catalog }],
 }

@@ -1,9 +1,14 @@
 /**
  * Dispatches HTTP requests to their routes. It checks the request's origin, the client's network location and its
  * credentials, in that order, and only then reads the body, unless the credentials are in it. Concurrent requests and
- * streams are limited, so that connections remain available for health checks and metrics.
+ * streams are limited, so that connections remain available for health checks and metrics. Every response gets the
+ * security headers, and streamed responses respect backpressure.
  */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { once } from 'node:events'
+import { pipeline } from 'node:stream/promises'
+import { promisify } from 'node:util'
+import { gzip } from 'node:zlib'
 import { anonymous } from '../core/api/request-context.ts'
 import {
   anonymousRules,
@@ -18,7 +23,6 @@ import { type Telemetry } from '../../ports/telemetry.ts'
 import { type ListenOptions } from '../../ports/transport.ts'
 import { type ItemBudget } from '../listener/item-budget.ts'
 import { peerOf, principalOf } from '../../host/tls/tls-acceptor.ts'
-import { beginEvents, writeStream, writeBuffered } from './responses.ts'
 import { headerOf, requestInfoOf } from './request-info.ts'
 import { jsonOf, withBody } from './request-body.ts'
 import {
@@ -28,6 +32,7 @@ import {
   type WebResponse,
   type WebCaller,
   type WebRequest,
+  type WebEvent,
 } from './routes.ts'
 import { type WebAuthenticator, type WebIdentity } from './web-authenticator.ts'
 
@@ -77,6 +82,25 @@ interface Credentials {
   readonly authorization: string
   /** The request's body, if it was read to find the credentials. */
   readonly body?: Uint8Array
+}
+
+/** A client has this long to read the next part of a response. */
+const stallMsMax = 30_000
+/** Larger responses are compressed if the client accepts gzip. */
+const uncompressedBytesMax = 16 * 1024
+
+/**
+ * These headers forbid framing, cross-origin embedding, MIME sniffing and caching, and let a page load only its own
+ * files.
+ */
+const securityHeaders = {
+  'content-security-policy':
+    "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  'x-frame-options': 'DENY',
+  'x-content-type-options': 'nosniff',
+  'cross-origin-resource-policy': 'same-origin',
+  'referrer-policy': 'no-referrer',
+  'cache-control': 'no-store',
 }
 
 export class WebServer<Context> {
@@ -337,4 +361,58 @@ function throwIf(rejection: WebRejection | undefined): void {
 
 function busy(what: string): HttpError {
   return new HttpError(429, 'THROTTLED', `This node serves ${what} already: try again.`)
+}
+
+/** Writes a response whose body is already in memory. */
+async function writeBuffered(
+  response: ServerResponse,
+  result: Exclude<WebResponse, { readonly events: unknown } | { readonly stream: unknown }>,
+  contentType: string,
+): Promise<void> {
+  const body = 'json' in result ? `${JSON.stringify(result.json ?? null)}\n` : result.bytes
+  const isCompressed =
+    body.length > uncompressedBytesMax &&
+    /\bgzip\b/.test(response.req.headers['accept-encoding'] ?? '')
+  const bytes = isCompressed ? await promisify(gzip)(body, { level: 4 }) : body
+  response.writeHead(result.status ?? 200, {
+    ...securityHeaders,
+    'content-type': ('type' in result ? result.type : undefined) ?? contentType,
+    'content-length': Buffer.byteLength(bytes),
+    vary: 'accept-encoding',
+    ...(isCompressed && { 'content-encoding': 'gzip' }),
+    ...result.headers,
+  })
+  response.setTimeout(stallMsMax)
+  response.end(bytes)
+}
+
+/** Writes a body as fast as the caller reads it. A failure closes the connection, since the status has been sent. */
+async function writeStream(
+  response: ServerResponse,
+  { stream, headers }: Extract<WebResponse, { readonly stream: unknown }>,
+  contentType: string,
+): Promise<void> {
+  response.writeHead(200, { ...securityHeaders, 'content-type': contentType, ...headers })
+  response.setTimeout(stallMsMax)
+  await pipeline(stream, response).catch(() => response.destroy())
+}
+
+/**
+ * Starts a stream of server-sent events, and returns a function that sends one event. The connection is closed if the
+ * client reads nothing for `stallMsMax`.
+ */
+function beginEvents(
+  response: ServerResponse,
+  signal: AbortSignal,
+): (event: WebEvent) => Promise<void> {
+  // Without `x-accel-buffering`, nginx buffers the response until it ends.
+  const headers = { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }
+  response.writeHead(200, { ...securityHeaders, ...headers }).flushHeaders()
+  return async ({ event, json, id }) => {
+    const text = `event: ${event}\n${id === undefined ? '' : `id: ${id}\n`}data: ${JSON.stringify(json)}\n\n`
+    if (signal.aborted || response.write(text)) return
+    const stallTimer = setTimeout(() => response.destroy(), stallMsMax)
+    await once(response, 'drain', { signal }).catch(() => undefined)
+    clearTimeout(stallTimer)
+  }
 }

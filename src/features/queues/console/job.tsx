@@ -8,10 +8,10 @@ import {
   PageHeader,
   Section,
   type Tone,
+  Facts,
 } from '../../../console/components/basics.tsx'
 import { ChangeButton, retryAudience } from '../../../console/components/change.tsx'
 import { Code } from '../../../console/components/code.tsx'
-import { Facts } from '../../../console/components/facts.tsx'
 import { count, dateTime, escapeControls, size } from '../../../console/format.ts'
 import { RecordContent } from '../../../console/records/record-detail.tsx'
 import { link, recordLink } from '../../../console/route.ts'

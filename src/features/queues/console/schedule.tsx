@@ -8,9 +8,9 @@ import {
   PageHeader,
   ResourceLink,
   Section,
+  Facts,
 } from '../../../console/components/basics.tsx'
 import { ChangeButton } from '../../../console/components/change.tsx'
-import { Facts } from '../../../console/components/facts.tsx'
 import {
   count,
   counted,

@@ -2,9 +2,14 @@
 import type { VNode } from 'preact'
 import { useRef } from 'preact/hooks'
 import type { SubjectView } from '../endpoints.ts'
-import { Loaded, PageHeader, ResourceLink, Section } from '../../../console/components/basics.tsx'
+import {
+  Loaded,
+  PageHeader,
+  ResourceLink,
+  Section,
+  Tiles,
+} from '../../../console/components/basics.tsx'
 import { Table } from '../../../console/components/table.tsx'
-import { Tiles } from '../../../console/components/tiles.tsx'
 import { counted, escapeControls } from '../../../console/format.ts'
 import { link, route, updateQuery } from '../../../console/route.ts'
 import { SchemaCard } from './schema-card.tsx'

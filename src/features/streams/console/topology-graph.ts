@@ -1,4 +1,4 @@
-/** The boxes and edges of a Streams application's diagram, which `components/topology.tsx` lays out. */
+/** The boxes and edges of a Streams application's diagram, which `topology.tsx` lays out. */
 import type { GroupView } from '../../../protocol/http/core/views.ts'
 import { counted, progress, sumIfKnown } from '../../../console/format.ts'
 

@@ -12,11 +12,11 @@ import {
   PageHeader,
   ResourceLink,
   Section,
+  Facts,
+  Tiles,
 } from '../../../console/components/basics.tsx'
 import { ChangeButton } from '../../../console/components/change.tsx'
-import { Facts } from '../../../console/components/facts.tsx'
 import { type Column, Table } from '../../../console/components/table.tsx'
-import { Tiles } from '../../../console/components/tiles.tsx'
 import {
   ago,
   count,

@@ -13,9 +13,9 @@ import {
   PageHeader,
   ResourceLink,
   Section,
+  Tiles,
 } from '../../../console/components/basics.tsx'
 import { type Column, Table } from '../../../console/components/table.tsx'
-import { Tiles } from '../../../console/components/tiles.tsx'
 import { useQuery } from '../../../console/use-query.ts'
 import {
   ago,

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { api as jsonApi } from '../../../../src/app/web/api/api.ts'
-import { catalog } from '../../../../src/features/tables/web/iceberg/routes.ts'
+import { catalog } from '../../../../src/features/tables/web/catalog.ts'
 import { registry } from '../../../../src/features/schemas/web/registry/routes.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { type ApiName, apis, apisOfBrokers } from '../../../../src/protocol/core/api/apis.ts'
