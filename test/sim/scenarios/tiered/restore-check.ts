@@ -35,10 +35,7 @@ import { sleep } from '../../../../src/runtime/sleep.ts'
 import { Bucket } from '../../../../src/features/tiered-storage/broker/tiered/bucket.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
-import {
-  SimObjectStore,
-  SimObjectStore,
-} from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
+import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { storedBatches, unfinishedOffsets } from './stored-batches.ts'
 
 const group = 'backup-check'
