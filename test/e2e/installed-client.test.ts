@@ -93,6 +93,16 @@ test('it takes less than 20 MB, and has no install script, broker, Streams, test
   expect([...sources, ...filesIn(installed)].filter((path) => excluded.test(path))).toEqual([])
 })
 
+test('it has the routes of operations, but not their guards, limits or audit events', () => {
+  const code = bundledCode()
+  expect(code).toContain('handledBy: "partition-leader"')
+  expect(
+    code.match(
+      /access\.denial|denialByTopicId|rejectCount|onCluster\(|protocol\/kafka\/core\/apis/g,
+    ),
+  ).toBeNull()
+})
+
 test('every bundled package has its license notice', () => {
   const bundled = new Set(bundledCode().match(/(?<=^\/\/ \S*node_modules\/)(@[^/]+\/)?[^/]+/gm))
   const notices = readFileSync(join(installed, 'THIRD-PARTY-NOTICES'), 'utf8')
