@@ -92,7 +92,10 @@ function withoutLinesOf(deleted: readonly string[], list: string): string {
   )
   const isComment = (line: string): boolean => /^\s*(\/[/*]|\*)/.test(line)
   const usesImported = (line: string): boolean =>
-    line.split(/\W+/).some((word) => imported.has(word))
+    line
+      .replaceAll(/'[^']*'/g, '')
+      .split(/\W+/)
+      .some((word) => imported.has(word))
   return lines
     .filter((line) => isComment(line) || !(path.test(line) || usesImported(line)))
     .join('\n')
