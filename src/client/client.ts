@@ -19,13 +19,15 @@ import { SluiceError, sluiceErrorOf } from './errors.ts'
 import { GroupConsumer } from './group/group-consumer.ts'
 import { type GroupConsumerOptions } from './group/group-options.ts'
 import { checkIsObject, hintFor } from './option-checks.ts'
-import { closeAfterHandlers } from './producer/close-after-handlers.ts'
 import { Producer } from './producer/producer.ts'
 import { type CallOptions, type ProducerOptions } from './records.ts'
 import { topic, type TopicHandle, type TopicSerdes } from './topic-handle.ts'
 import { ActiveRuns } from './handler/active-runs.ts'
 import { type ClientFeature } from './client-feature.ts'
 import { type ClientHooks } from './client-hooks.ts'
+import { type Clock } from '../ports/clock.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { deadlineOf, remainingMs } from './cluster/deadline.ts'
 
 /** Connection options of a client. */
 export interface ClientOptions {
@@ -248,4 +250,40 @@ function checkChoice(name: string, value: unknown): void {
 
 function shown(value: unknown): string {
   return typeof value === 'string' ? `'${value}'` : String(value)
+}
+
+/** Interval at which the producer is checked for records that handlers have sent since. */
+const pollMs = 250
+
+/**
+ * Closes the producer once `handlersDone` resolves. The limits of `Producer.close` apply from the start, because a
+ * handler that awaits a send during an outage ends only when that send fails.
+ */
+async function closeAfterHandlers(
+  producer: Producer,
+  { clock, handlersDone }: { readonly clock: Clock; readonly handlersDone: Promise<unknown> },
+  options: CallOptions,
+): Promise<void> {
+  const deadline = deadlineOf(clock, options, Infinity)
+  const optionsNow = (): CallOptions =>
+    options.timeoutMs === undefined
+      ? options
+      : { ...options, timeoutMs: remainingMs(clock, deadline) }
+  const done = new AbortController()
+  const isDone = handlersDone.then(() => {
+    done.abort()
+  })
+  const hasWaitEnded = (): boolean =>
+    done.signal.aborted || options.signal?.aborted === true || remainingMs(clock, deadline) === 0
+  try {
+    while (!hasWaitEnded()) {
+      await producer.drain(optionsNow())
+      await sleep(clock, Math.min(pollMs, remainingMs(clock, deadline)), done.signal)
+    }
+  } catch (cause) {
+    await producer.close({ timeoutMs: 0 }).catch(() => undefined) // `cause` is the first error
+    throw cause
+  }
+  await producer.close(optionsNow())
+  await isDone
 }

@@ -98,7 +98,7 @@
     - file: integration/client/json-keys
       title: 'separate clients write equal %s keys as the same bytes'
       mutant:
-        - 'client/producer/json-keys.ts'
+        - 'client/producer/encode-record.ts'
         - 'if (sortsJsonKeys === true)'
         - 'if (false)'
 

@@ -1,5 +1,5 @@
 /** The status of brokers and quorum replicas, as reported by both the CLI and the HTTP API. */
-import { type ScrubDetail } from '../../client/admin/cluster-details.ts'
+import { type ScrubDetail } from '../../client/admin/admin-types.ts'
 import { type BrokerDescription } from '../../protocol/core/api/metadata.ts'
 import { type DescribeQuorumResponse, type QuorumReplica } from '../../protocol/core/api/quorum.ts'
 

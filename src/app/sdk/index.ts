@@ -27,7 +27,7 @@ export {
   type ClusterDetail,
   type LogDirDetail,
   type ScrubDetail,
-} from '../../client/admin/cluster-details.ts'
+} from '../../client/admin/admin-types.ts'
 export {
   type ListOptions,
   type UnresponsiveBroker,
@@ -82,7 +82,7 @@ export {
 } from '../../client/consumer/failure-policy.ts'
 export { classifyError, type ErrorClass } from '../../client/handler/error-classification.ts'
 export { partitionOfKey } from '../../client/core/murmur2.ts'
-export { RetryAfterError } from '../../client/handler/retry-after.ts'
+export { RetryAfterError } from '../../client/handler/retry-policy.ts'
 export type {
   BrokerHealth,
   DutyHealth,

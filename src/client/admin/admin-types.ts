@@ -1,4 +1,7 @@
-/** The argument and result types of `client.admin`, and the conversion of arguments to request fields. */
+/**
+ * The argument and result types of `client.admin`, and their conversion to and from the protocol, in which some fields
+ * have another name.
+ */
 import {
   directoryId as directoryIdOf,
   isUuid,
@@ -6,6 +9,7 @@ import {
   type PartitionIndex,
   type TopicId,
   topicId,
+  type NodeId,
 } from '../../base/id.ts'
 import {
   type DeleteTopicsRequest,
@@ -13,13 +17,21 @@ import {
 } from '../../protocol/core/api/cluster-admin.ts'
 import { type ItemError } from '../../protocol/core/api/error-code.ts'
 import { type Isolation } from '../../protocol/core/api/fetch.ts'
-import { type PartitionDescription } from '../../protocol/core/api/metadata.ts'
+import {
+  type PartitionDescription,
+  type BrokerDescription,
+  type MetadataResponse,
+} from '../../protocol/core/api/metadata.ts'
 import { type AddVoterRequest } from '../../protocol/core/api/quorum.ts'
 import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { checkedNodeId } from './reassignment-admin.ts'
+import {
+  type DescribedLogDir,
+  type ScrubProgress,
+} from '../../protocol/core/api/log-directories.ts'
 
 /** Options for creating a topic. Omitted counts use the cluster's defaults. */
 export interface NewTopicOptions extends CallOptions {
@@ -230,4 +242,44 @@ export function configStrings(
 export interface CreatePartitionsOptions extends CallOptions {
   /** Adds the partitions to a compacted topic with records, to a topic with Streams state, or to an ordered queue. Default `false`. */
   readonly force?: boolean | undefined
+}
+
+/** A registered broker. */
+export interface BrokerDetail extends Omit<BrokerDescription, 'machine'> {
+  /** The ID of the first broker on the same host, which may be this broker. */
+  readonly hostId: NodeId
+}
+
+/** One broker's view of the cluster. */
+export interface ClusterDetail extends Omit<MetadataResponse, 'brokers'> {
+  /** The registered brokers, including fenced ones. */
+  readonly brokers: readonly BrokerDetail[]
+}
+
+/** Progress of the scrubber, which repeatedly verifies all data of a log directory in the background. */
+export interface ScrubDetail extends Omit<ScrubProgress, 'damagedCount' | 'lastDamagedCount'> {
+  /** Number of corrupt ranges found in the current pass. */
+  readonly corruptCount: number
+  /** Number of corrupt ranges found in the previous pass. */
+  readonly lastCorruptCount: number
+}
+
+/** A log directory of a broker. */
+export interface LogDirDetail extends Omit<DescribedLogDir, 'scrub'> {
+  /** Absent if scrubbing is disabled or the directory is not open. */
+  readonly scrub?: ScrubDetail
+}
+
+export function clusterDetailOf(response: MetadataResponse): ClusterDetail {
+  const brokers = response.brokers.map(({ machine, ...broker }) => ({
+    ...broker,
+    hostId: machine ?? broker.id,
+  }))
+  return { ...response, brokers }
+}
+
+export function logDirDetailOf({ scrub, ...directory }: DescribedLogDir): LogDirDetail {
+  if (scrub === undefined) return directory
+  const { damagedCount: corruptCount, lastDamagedCount: lastCorruptCount, ...progress } = scrub
+  return { ...directory, scrub: { ...progress, corruptCount, lastCorruptCount } }
 }

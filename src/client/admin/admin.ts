@@ -34,17 +34,19 @@ import {
   type VoterOptions,
   voterRequest,
   type CreatePartitionsOptions,
+  type ClusterDetail,
+  clusterDetailOf,
+  type LogDirDetail,
+  logDirDetailOf,
 } from './admin-types.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
-import { retryUntilDone } from '../cluster/request-leaders.ts'
+import { retryUntilDone, requestOffsets } from '../cluster/request-leaders.ts'
 import { type ClusterView, metadataAgeMsMax } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
-import * as details from './cluster-details.ts'
 import { topicDependents } from './dependents.ts'
-import { checkDeletions, checkEnds, deleteRecords } from './delete-records.ts'
+import { checkDeletions, checkEnds, deleteRecords, awaitErasure } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminDeps } from './group-admin.ts'
-import { requestOffsets } from '../cluster/list-offsets.ts'
 import { throwItemError, ignoreIfAlreadyApplied } from '../cluster/lost-response.ts'
 import { checkSelector, rejectForeignOptions } from '../option-checks.ts'
 import { QuotaAdmin } from './quota-admin.ts'
@@ -55,7 +57,6 @@ import { type PartitionRef, type NamedTopic, nameOf, topicPartitionFrom } from '
 import { awaitTopic, refreshIfCached, retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { deadlineOf, remainingMs, type Deadline } from '../cluster/deadline.ts'
-import { awaitErasure } from './erase-deleted-records.ts'
 import { type ClientFeature } from '../client-feature.ts'
 
 const attemptMs = 10_000
@@ -249,12 +250,12 @@ export class Admin {
   /** Returns one broker's view of the brokers, the controller and, optionally, all topics. */
   async describeCluster(
     options: CallOptions & { readonly topics?: 'all' | 'none' } = {},
-  ): Promise<details.ClusterDetail> {
+  ): Promise<ClusterDetail> {
     const response = await this.#request('metadata', { topics: options.topics ?? 'none' }, options)
     // Caches the brokers so that the next call can reach new ones. Even a broker that is partitioned from the cluster
     // responds.
     this.#cluster.cache.update({ ...response, topics: [] })
-    return details.clusterDetailOf(response)
+    return clusterDetailOf(response)
   }
 
   /**
@@ -293,10 +294,10 @@ export class Admin {
   async describeLogDirs(
     broker: number,
     options: CallOptions & { readonly topics?: readonly NamedTopic[] } = {},
-  ): Promise<readonly details.LogDirDetail[]> {
+  ): Promise<readonly LogDirDetail[]> {
     const request = options.topics === undefined ? {} : { topics: options.topics.map(nameOf) }
     const { directories } = await this.#request('describe-log-dirs', request, options, broker)
-    return directories.map(details.logDirDetailOf)
+    return directories.map(logDirDetailOf)
   }
 
   /** Reports whether a broker's backups, uploads, restores, mirrors and schedules work, as `sluice doctor` does. */

@@ -1,4 +1,4 @@
-/** Validates the arguments of `admin.deleteRecords`, and sends its requests to the partition leaders (KIP-107). */
+/** Implements `admin.deleteRecords`, whose requests go to the partition leaders (KIP-107), and `admin.eraseDeletedRecords`. */
 import { offset, type Offset, partitionIndex } from '../../base/id.ts'
 import { type Outcome, outcomeOf } from '../../protocol/core/api/error-code.ts'
 import { type DeletedRecords } from '../../protocol/core/api/delete-records.ts'
@@ -8,7 +8,9 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
 import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
-import { type Deadline, remainingMs } from '../cluster/deadline.ts'
+import { type Deadline, remainingMs, deadlineOf } from '../cluster/deadline.ts'
+import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type CallOptions } from '../records.ts'
 
 /** The share of the timeout in which a leader may wait for its replicas. The rest is left for its response. */
 const replicaWaitShare = 0.8
@@ -130,5 +132,35 @@ export async function checkEnds(
     if (before <= (end.offset ?? 0)) continue
     const message = `${name}-${end.partition} ends at ${end.offset}, before the requested offset ${before}: nothing was deleted`
     throw new SluiceError('OFFSET_OUT_OF_RANGE', message)
+  }
+}
+
+type Erasure = Apis['erase-deleted-records']
+
+const erasureTimeoutMs = 3_600_000
+/** A broker that does not respond for this long is reported, however long the pass may take. */
+const erasureRequestMs = { min: 1000, max: 10_000 } as const
+
+/** Requests an erasure pass from one broker, and repeats the request until that pass has ended. */
+export async function awaitErasure(
+  { ports: { clock } }: ClusterView,
+  options: CallOptions,
+  send: (request: Erasure['request'], options: CallOptions) => Promise<Erasure['response']>,
+): Promise<void> {
+  const deadline = deadlineOf(clock, options, erasureTimeoutMs)
+  for (let request: Erasure['request'] = {}; ;) {
+    const timeoutMs = Math.min(
+      erasureRequestMs.max,
+      remainingMs(clock, deadline, erasureRequestMs.min),
+    )
+    const { ticket, isDone, problems } = await send(request, { ...options, timeoutMs })
+    if (problems.length > 0) throw new SluiceError('KAFKA_STORAGE_ERROR', problems.join('; '))
+    if (isDone) return
+    if (remainingMs(clock, deadline, 0) === 0)
+      throw new SluiceError(
+        'TIMED_OUT',
+        'the erasure pass is still running, and needs a longer timeout',
+      )
+    request = { ticket }
   }
 }

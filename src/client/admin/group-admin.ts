@@ -15,22 +15,14 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type TopicPartition } from '../consumer/consumer.ts'
 import { SluiceError } from '../errors.ts'
 import { throwItemError } from '../cluster/lost-response.ts'
-import { checkSelector } from '../option-checks.ts'
+import { checkSelector, checkIsObject, rejectUnknown } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
-import { checkReset } from './check-reset.ts'
-import {
-  type GroupOffsetTarget,
-  keepsMetadata,
-  lastingMetadataOf,
-  selectPartitions,
-  targetOf,
-} from './reset-plan.ts'
 import { type ScheduledBacklog, type ShareGroups, type ShareOffset } from '../client-hooks.ts'
 import { type Topic, topicNamed, topicsById } from '../group/topics-by-id.ts'
-import { byTopic } from '../group/assigned-partitions.ts'
+import { byTopic } from '../group/consumer-protocol.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { consumerLag } from '../../log/coordinators/core/lag.ts'
 import { type Outcome } from '../../protocol/core/api/error-code.ts'
@@ -99,7 +91,15 @@ export interface GroupDetail {
   readonly scheduled?: readonly ScheduledBacklog[]
 }
 
-export { type GroupOffsetTarget } from './reset-plan.ts'
+/** The target of an offset reset. `shift` is relative to the committed offset and may be negative. */
+export type GroupOffsetTarget =
+  | 'earliest'
+  | 'latest'
+  | 'beginning'
+  | 'end'
+  | { readonly offset: number }
+  | { readonly timestampMs: number }
+  | { readonly shift: number }
 
 /** Options of `resetOffsets`. */
 export interface ResetOffsetsOptions extends CallOptions {
@@ -484,4 +484,84 @@ export function tasksOf(sets: TaskSets): readonly GroupTask[] {
       partitions.map((partition) => ({ task: `${subtopologyId}_${partition}`, role })),
     ),
   )
+}
+
+const resetOptions = ['topic', 'partitions', 'dryRun', 'signal', 'timeoutMs']
+const resetHints = { topics: 'did you mean topic?' }
+const namedTargets = ['earliest', 'beginning', 'latest', 'end']
+const targetFields = ['timestampMs', 'offset', 'shift']
+
+/** Throws `INVALID_ARGUMENT` for arguments that a reset would misinterpret. */
+function checkReset(
+  to: unknown,
+  options: { readonly topic?: unknown; readonly partitions?: unknown },
+): void {
+  checkIsObject(options, "{ topic: 'orders' }")
+  rejectUnknown('resetOffsets', options, resetOptions, resetHints)
+  if (options.partitions !== undefined && options.topic === undefined)
+    rejectReset('the option partitions needs topic')
+  if (!(typeof to === 'string' ? namedTargets.includes(to) : isObjectTarget(to)))
+    rejectReset(
+      "the reset target must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with an integer. Only a shift may be negative",
+    )
+}
+
+function rejectReset(message: string): never {
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+function isObjectTarget(to: unknown): boolean {
+  if (typeof to !== 'object' || to === null) return false
+  const name = targetFields.find((each) => each in to)
+  if (name === undefined) return false
+  if (Object.entries(to).some(([each, value]) => each !== name && value !== undefined)) return false
+  const given: unknown = Reflect.get(to, name)
+  // kafkajs passes offsets as strings. A string is not accepted for `shift`, where it would be concatenated instead of
+  // added.
+  const isDigits = name !== 'shift' && typeof given === 'string' && /^\d+$/.test(given)
+  const count = isDigits ? Number(given) : given
+  if (typeof count !== 'number' || (name !== 'shift' && count < 0)) return false
+  return name === 'timestampMs' ? count >= 0 : Math.floor(count) === count
+}
+
+/** Without a topic, selects the partitions that have a committed offset. Throws for an unknown topic or partition. */
+function selectPartitions(
+  topics: readonly Topic[],
+  committed: readonly TopicPartition[],
+  {
+    topic: given,
+    partitions,
+  }: { readonly topic?: NamedTopic; readonly partitions?: readonly number[] },
+): readonly TopicPartition[] {
+  if (given === undefined) return committed
+  const topic = nameOf(given)
+  const found = topicNamed(topics, topic)
+  const all = Array.from({ length: found.partitionCount }, (_, index) => index)
+  const invalid = partitions?.find((partition) => !all.includes(partition))
+  if (invalid === undefined) return (partitions ?? all).map((partition) => ({ topic, partition }))
+  const message = `topic ${topic} has partitions 0 to ${all.length - 1}, not ${invalid}`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+/** The target offset, before it is clamped to the log. A timestamp that no record reaches resolves to the end. */
+function targetOf(
+  to: GroupOffsetTarget,
+  offsets: { readonly start: number; readonly end: number; readonly from: number },
+): number {
+  if (to === 'earliest' || to === 'beginning') return offsets.start
+  if (typeof to === 'string' || 'timestampMs' in to) return offsets.end
+  return 'offset' in to ? to.offset : offsets.from + to.shift
+}
+
+/**
+ * A shift by 0 only moves offsets into their logs. The group then continues as before, so it needs what it committed
+ * with them, such as the watermarks and changelogs of a Streams application.
+ */
+function keepsMetadata(to: GroupOffsetTarget): boolean {
+  return typeof to === 'object' && 'shift' in to && to.shift === 0
+}
+
+/** Every reset keeps the partition count that a consumer has committed, by which the group recognizes added partitions. */
+function lastingMetadataOf(metadata = ''): string {
+  return /^first [1-9]\d*$/.test(metadata) ? metadata : ''
 }

@@ -7,7 +7,7 @@
  */
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../protocol/core/api/apis.ts'
-import { type Outcome, reject } from '../../protocol/core/api/error-code.ts'
+import { type Outcome, reject, isRetriable, outcomeOf } from '../../protocol/core/api/error-code.ts'
 import { protocolVersions } from '../../protocol/core/api/hello.ts'
 import {
   type BrokerDescription,
@@ -27,14 +27,12 @@ import { Notifier } from '../../runtime/notifier.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { Backoff } from '../../runtime/backoff.ts'
-import { SluiceError, sluiceErrorOf } from '../errors.ts'
-import { type BrokerChannel, BrokerChannels } from './broker-channels.ts'
+import { SluiceError, sluiceErrorOf, errorOfRejection } from '../errors.ts'
 import { LongWaits } from './long-waits.ts'
 import { type PendingWrites } from '../handler/pending-writes.ts'
 import { IgnoredArguments } from '../ignored-arguments.ts'
 import { withDeadline, checkDeadline, type Deadline } from './deadline.ts'
 import { type TopicPurpose, TopicUses } from '../core/topic-uses.ts'
-import { fatalErrorOf, isDiagnosed, isTlsFailure, unreachableError } from './refresh-errors.ts'
 import { type ClientHooks } from '../client-hooks.ts'
 
 /** The ports that the SDK uses. A feature merges its own into this interface. */
@@ -496,4 +494,96 @@ export class ClusterView {
 function addressOf(broker: BrokerDescription): Address | undefined {
   const endpoint = broker.endpoints.find((candidate) => candidate.listener !== controllerListener)
   return endpoint === undefined ? undefined : { host: endpoint.host, port: endpoint.port }
+}
+
+interface BrokerChannel {
+  readonly channel: Channel
+  /** The caller counts its requests in flight here. */
+  requestCount: number
+}
+
+/**
+ * A client's channels, one for each address. A channel opens on its first request, and closes once no broker has its
+ * address any more, so that a long-lived client keeps nothing for brokers that were removed or have moved.
+ */
+class BrokerChannels {
+  readonly #connect: (address: Address) => Channel
+  readonly #open = new Map<string, BrokerChannel>()
+
+  constructor(connect: (address: Address) => Channel) {
+    this.#connect = connect
+  }
+
+  to(address: Address): BrokerChannel {
+    const key = addressText(address)
+    const known = this.#open.get(key)
+    if (known !== undefined) return known
+    const opened = { channel: this.#connect(address), requestCount: 0 }
+    this.#open.set(key, opened)
+    return opened
+  }
+
+  isSlow(address: Address | undefined): boolean {
+    return address !== undefined && this.#open.get(addressText(address))?.channel.isSlow() === true
+  }
+
+  /** Removes the channels to all other addresses, unless a request is in flight. The caller closes them. */
+  removeUnlisted(addresses: readonly Address[]): readonly Channel[] {
+    const listed = new Set(addresses.map(addressText))
+    const removed: Channel[] = []
+    for (const [key, { channel, requestCount }] of this.#open) {
+      if (listed.has(key) || requestCount > 0) continue
+      this.#open.delete(key)
+      removed.push(channel)
+    }
+    return removed
+  }
+
+  async close(): Promise<void> {
+    const open = [...this.#open.values()]
+    this.#open.clear()
+    await Promise.all(open.map(async ({ channel }) => channel.close()))
+  }
+}
+
+/** Returns the error of a response that no retry can change, such as an authentication failure. */
+function fatalErrorOf(outcome: Outcome<unknown>): SluiceError | undefined {
+  if (outcome.ok || isRetriable(outcome.code) || outcomeOf(outcome.code) === 'unknown')
+    return undefined
+  return errorOfRejection(outcome)
+}
+
+/** A broker that responded but is not ready says more than the addresses that are down. */
+function unreachableError(
+  addresses: readonly Address[],
+  failures: {
+    readonly notReady: string | undefined
+    readonly lastFailure: string | undefined
+    readonly cause: unknown
+  },
+): SluiceError {
+  const { notReady, lastFailure = 'no address', cause } = failures
+  const where = `${addresses.map(addressText).join(', ')} (${(notReady ?? lastFailure).replace(/\.$/, '')})`
+  if (notReady !== undefined) {
+    const message = `no broker is ready at ${where}: try again shortly, or read /readyz on the HTTP port of its node`
+    return new SluiceError('BROKER_UNREACHABLE', message)
+  }
+  if (isDiagnosed(cause))
+    return new SluiceError('BROKER_UNREACHABLE', `no broker responded at ${where}`, { cause })
+  const advice = isTlsFailure(cause)
+    ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
+    : isSilence(cause)
+      ? 'check the address, the network, and whether the brokers are overloaded'
+      : 'check the address, or start a cluster: npx sluice cluster up'
+  const message = `no broker responded at ${where}: ${advice}`
+  return new SluiceError('BROKER_UNREACHABLE', message, { cause })
+}
+
+function isDiagnosed(cause: unknown): boolean {
+  return cause instanceof TransportFault && cause.isDiagnosed
+}
+
+/** True if a server is listening, but TLS is missing or its handshake failed. */
+function isTlsFailure(cause: unknown): boolean {
+  return cause instanceof TransportFault && cause.code === 'untrusted'
 }

@@ -2,7 +2,7 @@
  * Sends per-partition queries to the partition leaders, in one request per leader. `requestLeaders` makes a single
  * attempt, and `retryUntilDone` adds retries.
  */
-import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import { type NodeId, type PartitionIndex, type TopicId, type Offset } from '../../base/id.ts'
 import {
   isRetriable,
   reject,
@@ -17,6 +17,9 @@ import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { cancelled, type Deadline } from './deadline.ts'
+import { type Isolation } from '../../protocol/core/api/fetch.ts'
+import { type ListedOffset, type OffsetSpec } from '../../protocol/core/api/list-offsets.ts'
+import { type RequestOptions } from '../../ports/transport.ts'
 
 /** A query about one partition. */
 export interface PartitionQuery {
@@ -125,4 +128,47 @@ async function sendOne<I, T>(
 function noLeader({ topic, partition }: PartitionQuery): Rejection {
   const message = `${topic}-${partition} has no leader: sluice topic describe ${topic}`
   return reject('LEADER_NOT_AVAILABLE', message)
+}
+
+/** An offset lookup in one partition. */
+interface OffsetQuery extends PartitionQuery {
+  readonly question: OffsetSpec
+  readonly isByAge?: boolean | undefined
+}
+
+/** The result of a lookup. `offset` is undefined if no record is at or after the timestamp. */
+export interface FoundOffset {
+  readonly offset: Offset | undefined
+  readonly timestampMs: number | undefined
+  readonly highWatermark: Offset
+}
+
+/**
+ * Makes a single attempt, and callers decide whether to retry. Looks up offsets. Returns one result per query, in
+ * order. Rejects only if it is cancelled.
+ */
+export async function requestOffsets(
+  cluster: ClusterView,
+  queries: readonly OffsetQuery[],
+  { isolation, ...options }: RequestOptions & { readonly isolation?: Isolation },
+): Promise<readonly Outcome<FoundOffset>[]> {
+  return requestLeaders(cluster, queries, {
+    onFault: 'BROKER_NOT_AVAILABLE',
+    send: async (leader, leaderQueries) => {
+      const partitions = leaderQueries.map(({ topicIdPartition, question, isByAge }) => ({
+        ...topicIdPartition,
+        question,
+        ...(isByAge === true && { isByAge }),
+      }))
+      const request = { partitions, ...(isolation !== undefined && { isolation }) }
+      const outcome = await cluster.request(leader, 'list-offsets', request, options)
+      return outcome.ok ? { ok: true, value: outcome.value.partitions.map(resultOf) } : outcome
+    },
+  })
+}
+
+function resultOf(response: ListedOffset): Outcome<FoundOffset> {
+  const { error, offset, timestampMs, highWatermark } = response
+  if (error !== undefined) return { ok: false, ...error }
+  return { ok: true, value: { offset, timestampMs, highWatermark } }
 }

@@ -8,7 +8,7 @@ import { type PartitionReader, type StoredBatch } from '../core/partition-reader
 import { batchHeaderBytes } from '../../protocol/core/record/batch-header.ts'
 import { inflatedBytesMax } from '../../protocol/core/record/compression.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { type Tracer } from '../../ports/tracer.ts'
+import { type Tracer, type Operation } from '../../ports/tracer.ts'
 import { keepAlive } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
@@ -22,11 +22,11 @@ import {
 } from './consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
-import { traceReceive } from './receive-trace.ts'
 import { type Handles } from '../topic-handle.ts'
 import { cancelled, handlerSliceMs } from '../cluster/deadline.ts'
 import { ConsumerSchemas } from './consumer-schemas.ts'
 import { hasSchemas } from '../schema-binding.ts'
+import { type RecordHeader } from '../../protocol/core/record/batch-writer.ts'
 
 /** Limits on the size of a delivered batch, and on the wait for it. */
 export interface BatchLimits {
@@ -323,4 +323,27 @@ export async function openBatch(ports: ClientPorts, stored: StoredBatch): Promis
     const message = `the batch at offset ${first} cannot be decompressed: ${cause.message}; the next batch starts at offset ${next}`
     throw new SluiceError('CORRUPT_MESSAGE', message, { cause })
   }
+}
+
+/**
+ * Reports the records that a consumer or a queue worker takes from a fetch response. Creates one span, linked to the
+ * context of each record. A corrupt batch fails the span, and later its reader.
+ */
+export function traceReceive(
+  tracer: Tracer,
+  from: Pick<Operation, 'topic' | 'partition' | 'group'>,
+  records: Iterable<{ readonly headers: readonly RecordHeader[] }>,
+): void {
+  const span = tracer.start({ name: 'receive', ...from })
+  let recordCount = 0
+  try {
+    for (const { headers } of records) {
+      span.link(headers)
+      recordCount += 1
+    }
+  } catch (error) {
+    span.fail(error)
+    return
+  }
+  span.end({ recordCount })
 }

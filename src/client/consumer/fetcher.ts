@@ -16,18 +16,21 @@ import {
 } from '../../protocol/core/api/fetch.ts'
 import { type OffsetSpec } from '../../protocol/core/api/list-offsets.ts'
 import { planFetches, type FetchGroup, type FetchInFlight } from '../core/fetch-planner.ts'
-import { type PartitionReader } from '../core/partition-reader.ts'
+import { type PartitionReader, type StartSpec } from '../core/partition-reader.ts'
 import { retryBackoffMs, needsMetadataRefresh } from '../core/retry-policy.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { backgroundOf } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { startOfRecreated, unreadRecordsError } from './recreated-topic.ts'
-import { type StartSpec } from './start-spec.ts'
-import { type OutOfRangeOptions, resolveOutOfRange } from './out-of-range.ts'
+import {
+  type OutOfRangeOptions,
+  resolveOutOfRange,
+  startOfRecreated,
+  unreadRecordsError,
+} from './out-of-range.ts'
 import { SluiceError } from '../errors.ts'
-import { requestOffsets, type FoundOffset } from '../cluster/list-offsets.ts'
+import { requestOffsets, type FoundOffset } from '../cluster/request-leaders.ts'
 
 export interface FetcherOptions extends OutOfRangeOptions {
   readonly isolation: Isolation

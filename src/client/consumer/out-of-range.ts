@@ -1,11 +1,16 @@
-/** Finds out why a leader rejected a fetch offset, and what the consumer does next. `Fetcher` carries out the plan. */
+/**
+ * What a reader does when a leader rejects its fetch offset, or when its topic was deleted and recreated under the same
+ * name. The old log is then gone, so only the reader's last fetch can show that it had unread records. `Fetcher`
+ * carries out the plan.
+ */
 import { offset, type Offset } from '../../base/id.ts'
 import { type OffsetReset, planOffsetReset } from '../core/offset-reset.ts'
-import { type PartitionReader } from '../core/partition-reader.ts'
+import { type PartitionReader, type StartSpec } from '../core/partition-reader.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
-import { requestOffsets } from '../cluster/list-offsets.ts'
+import { requestOffsets } from '../cluster/request-leaders.ts'
 import { SluiceError } from '../errors.ts'
+import { type Telemetry } from '../../ports/telemetry.ts'
 
 export interface OutOfRangeOptions {
   readonly requestTimeoutMs: number
@@ -64,4 +69,23 @@ async function committedOffsetOf(
     if (cause instanceof SluiceError) return 'unknown'
     throw cause
   }
+}
+
+/** All records of the new topic were written after the consumer started, so `from` does not apply. */
+export function startOfRecreated(telemetry: Telemetry, topic: string): StartSpec {
+  const reason = `Topic ${topic} was deleted and recreated: consuming from the beginning.`
+  telemetry.log('warn', 'topic-was-recreated', { topic, reason })
+  return { type: 'earliest' }
+}
+
+/** The error with which the reader stops if its topic turns out to be recreated. Undefined if it may continue. */
+export function unreadRecordsError(
+  reader: PartitionReader,
+  { outOfRange }: Pick<OutOfRangeOptions, 'outOfRange'>,
+): SluiceError | undefined {
+  const { topic, partition, lastStableOffset: end = 0 } = reader
+  const next = reader.resumeOffset() ?? end
+  if (outOfRange !== 'fail' || next >= end) return undefined
+  const message = `Offsets ${next} to ${end - 1} of ${topic}-${partition} were deleted with their topic before they were read. To continue with the new topic of that name, start reading again`
+  return new SluiceError('OFFSET_OUT_OF_RANGE', message)
 }

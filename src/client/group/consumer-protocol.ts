@@ -9,6 +9,8 @@ import {
   type CoordinatorClient,
 } from '../cluster/coordinator-client.ts'
 import { type HeartbeatResult, type HeartbeatFields, type MemberProtocol } from './membership.ts'
+import { type TopicPartition } from '../consumer/consumer.ts'
+import { type PartitionIndex, partitionKey, type TopicId } from '../../base/id.ts'
 
 /** The subscription that a consumer sends to its coordinator. */
 export interface ConsumerProtocolOptions {
@@ -72,4 +74,30 @@ export class ConsumerProtocol implements MemberProtocol {
   lost(why: Rejection): void {
     this.#host.lost(why)
   }
+}
+
+export interface AssignedPartition {
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+}
+
+/** Groups partitions by topic, deduplicated and sorted, so that equal reports serialize identically. */
+export function listsOf(partitions: readonly AssignedPartition[]): readonly TopicPartitionList[] {
+  const byKey = new Map(partitions.map((one) => [partitionKey(one), one]))
+  const byTopic = new Map<TopicId, PartitionIndex[]>()
+  for (const [, { topicId, partition }] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)))
+    byTopic.getOrInsert(topicId, []).push(partition)
+  return [...byTopic].map(([topicId, inTopic]) => ({ topicId, partitions: inTopic }))
+}
+
+/** Groups partitions by the name of their topic, both in ascending order. */
+export function byTopic(
+  topicPartitions: readonly TopicPartition[],
+): ReadonlyMap<string, readonly number[]> {
+  const topics = new Map<string, number[]>()
+  const sorted = [...topicPartitions].sort((left, right) => left.partition - right.partition)
+  for (const { topic, partition } of sorted) {
+    topics.getOrInsert(topic, []).push(partition)
+  }
+  return new Map([...topics].sort(([left], [right]) => (left < right ? -1 : 1)))
 }

@@ -4,10 +4,9 @@
 import { type Clock } from '../../ports/clock.ts'
 import { offset, type Offset, type TopicId } from '../../base/id.ts'
 import { CommitTracker } from '../core/commit-tracker.ts'
-import { type PartitionReader } from '../core/partition-reader.ts'
+import { type PartitionReader, type StartSpec } from '../core/partition-reader.ts'
 import { Notifier, type WaitOptions } from '../../runtime/notifier.ts'
 import { type RecordTracker } from '../consumer/consumed-record.ts'
-import { type StartSpec } from '../consumer/start-spec.ts'
 
 /**
  * - `starting`: the committed offset is being fetched.

@@ -9,7 +9,7 @@ import { offset, partitionIndex, type TopicId, partitionKey } from '../../base/i
 import { type TopicPartitionList } from '../../protocol/core/api/consumer-groups.ts'
 import { type Rejection } from '../../protocol/core/api/error-code.ts'
 import { type FetchedOffset } from '../../protocol/core/api/group-offsets.ts'
-import { PartitionReader } from '../core/partition-reader.ts'
+import { PartitionReader, type StartSpec } from '../core/partition-reader.ts'
 import { type Timer } from '../../ports/clock.ts'
 import { backgroundOf, keepAlive } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/notifier.ts'
@@ -25,12 +25,15 @@ import { type CallOptions } from '../records.ts'
 import { OffsetCommitter } from './offset-committer.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { type GroupConsumerOptions, type GroupEvent } from './group-options.ts'
-import { startOfRecreated, unreadRecordsError } from '../consumer/recreated-topic.ts'
-import { type StartSpec } from '../consumer/start-spec.ts'
-import { type AssignedPartition, listsOf } from './assigned-partitions.ts'
+import { startOfRecreated, unreadRecordsError } from '../consumer/out-of-range.ts'
 import { GroupPartition, stopGraceMs } from './group-partition.ts'
 import { TransactionalOffsets } from './transactional-offsets.ts'
-import { ConsumerProtocol, type MemberHost } from './consumer-protocol.ts'
+import {
+  ConsumerProtocol,
+  type MemberHost,
+  type AssignedPartition,
+  listsOf,
+} from './consumer-protocol.ts'
 import { LoopWrites } from './loop-writes.ts'
 import { Membership } from './membership.ts'
 import { readStableOffsets } from './stable-offsets.ts'

@@ -4,7 +4,7 @@
  */
 import { type Offset } from '../../base/id.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { requestOffsets } from '../cluster/list-offsets.ts'
+import { requestOffsets } from '../cluster/request-leaders.ts'
 import { type GroupPartition } from './group-partition.ts'
 
 interface LastProgress {

@@ -4,7 +4,7 @@ import { type PartitionProduced } from '../../protocol/core/api/produce.ts'
 import { type Run } from '../core/partition-queue.ts'
 import { type SluiceError } from '../errors.ts'
 import { type SendResult } from '../records.ts'
-import { withJobId } from './send-result.ts'
+import { recordIdOf } from '../../protocol/core/record/record-id.ts'
 
 /** The resolve and reject functions of a `send` promise. */
 export interface Delivery {
@@ -51,4 +51,15 @@ function resolveBatch(
       logAppendTimeMs === undefined ? { partition, offset } : { partition, offset, logAppendTimeMs }
     tokens[index]?.resolve(withJobId(fields, topicId))
   }
+}
+
+/**
+ * Builds the result of a send: a plain object, so that programs can copy, compare and serialize it. Adds the job ID to
+ * `fields`. It is not enumerable, because programs compare and store the other fields as a whole. `topicId` may be
+ * empty if there is a `scheduleId`.
+ */
+export function withJobId(fields: Omit<SendResult, 'id'>, topicId: string): SendResult {
+  const { partition, offset, scheduleId = '' } = fields
+  const value = offset < 0 || topicId === '' ? scheduleId : recordIdOf(topicId, partition, offset)
+  return Object.defineProperty(fields, 'id', { value }) as SendResult
 }

@@ -1,5 +1,5 @@
-/** Validates and serializes an application's record, and chooses its partition. */
-import { isComposite, jsonStartOf } from '../../base/json-key.ts'
+/** Validates and serializes an application's record, orders the fields of a JSON key, and chooses the partition. */
+import { isComposite, jsonStartOf, FieldOrderCheck, withSortedFields } from '../../base/json-key.ts'
 import { isBytes, isError } from '../../base/builtin-types.ts'
 import { loneSurrogateMessage } from '../../base/well-formed.ts'
 import { partitionOfKey } from '../core/murmur2.ts'
@@ -12,6 +12,8 @@ import { checkCount } from '../handler/options.ts'
 import { type HeadersInput, type ProducerRecord } from '../records.ts'
 import { checkedUtf8 } from '../serde.ts'
 import { type TopicHandle } from '../topic-handle.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
 
 type HeaderPair = readonly [string, string | Uint8Array | undefined]
 
@@ -212,4 +214,39 @@ function isIterable(headers: HeadersInput): headers is Iterable<HeaderPair> {
 
 function isHeaderList(headers: HeadersInput): headers is readonly RecordHeader[] {
   return Array.isArray(headers) && !headers.some(isPair)
+}
+
+const topicCountMax = 10_000
+
+/** By client, and then by topic ID, so that all producers of a client must agree. */
+const checks = new WeakMap<ClusterView, RecentMap<string, FieldOrderCheck>>()
+
+/**
+ * Gives a JSON key the field order of its topic, so that equal keys have equal bytes (`base/json-key.ts`). The topic's
+ * metadata must be known. Throws `SERIALIZATION_FAILED` for a second order in an unsorted topic.
+ */
+export function withOrderedKey(
+  cluster: ClusterView,
+  topic: string,
+  input: RecordInput,
+): RecordInput {
+  const { key, jsonKeyStart } = input
+  if (key === undefined || jsonKeyStart === undefined) return input
+  const { id = topic, sortsJsonKeys } = cluster.cache.topic(topic) ?? {}
+  if (sortsJsonKeys === true)
+    return { ...input, key: withSortedFields(key, jsonKeyStart), jsonKeyStart: undefined }
+  const conflict = checkOf(cluster, id).conflictOf(key, jsonKeyStart)
+  if (conflict === undefined) return input
+  throw new SluiceError(
+    'SERIALIZATION_FAILED',
+    `a record for ${topic}: ${conflict}. This topic does not sort the fields of keys, so those would be different keys. Write the fields in the order of the topic's stored keys`,
+  )
+}
+
+function checkOf(cluster: ClusterView, topicId: string): FieldOrderCheck {
+  let byTopic = checks.get(cluster)
+  if (byTopic === undefined) checks.set(cluster, (byTopic = new RecentMap(topicCountMax)))
+  let check = byTopic.get(topicId)
+  if (check === undefined) byTopic.set(topicId, (check = new FieldOrderCheck()))
+  return check
 }

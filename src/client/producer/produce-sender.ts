@@ -15,17 +15,20 @@ import {
   type ProduceResponse,
 } from '../../protocol/core/api/produce.ts'
 import { Accumulator, type Frame } from '../core/accumulator.ts'
-import { type PartitionQueue, type PendingBatch, type Run } from '../core/partition-queue.ts'
-import { retryBackoffMs } from '../core/retry-policy.ts'
+import {
+  type PartitionQueue,
+  type PendingBatch,
+  type Run,
+  producerOf,
+} from '../core/partition-queue.ts'
+import { retryBackoffMs, retryBackoff } from '../core/retry-policy.ts'
 import { type Timer } from '../../ports/clock.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { SluiceError } from '../errors.ts'
+import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type Delivery, resolveRun } from './deliveries.ts'
-import { FrameCompressor } from './frame-compressor.ts'
-import { requestProducerId } from './producer-id.ts'
 import {
   closedFailure,
   errorOf,
@@ -40,7 +43,16 @@ import {
   timeoutErrorOf,
 } from './produce-failure.ts'
 import { type FullProducerOptions } from '../records.ts'
-import { type TransactionIdentity } from './transaction-identity.ts'
+import { type TransactionIdentity } from './transactional-identity.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { batchHeaderBytes, writeBatchHeader } from '../../protocol/core/record/batch-header.ts'
+import { type CompressionName } from '../../protocol/core/record/compression.ts'
+import { type Compressor } from '../../ports/compressor.ts'
+import { scheduledTopic } from '../../protocol/core/api/internal-topics.ts'
+import { type Address } from '../core/address.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { Backoff } from '../../runtime/backoff.ts'
+import { withMissingPermissions } from '../cluster/permissions.ts'
 
 const frameBytesMax = 1_048_576
 /** Consecutive failures before a batch counts as corrupt. The first may have been corrupted in transit. */
@@ -490,5 +502,124 @@ export class ProduceSender {
     const last = this.#lastFailure.get(queue) ?? this.#cluster.waits.reason()
     const limitMs = this.#options.deliveryTimeoutMs
     return timeoutErrorOf(queue, batch, { last, lastOutcome, limitMs })
+  }
+}
+
+/** Compresses a producer's frames concurrently, and completes them in their original order for each broker. */
+class FrameCompressor {
+  readonly #codec: CompressionName
+  readonly #compressor: Compressor
+  /** Resolves when the latest frame for a broker is compressed. */
+  readonly #lastByBroker = new Map<NodeId, Promise<void>>()
+
+  constructor(codec: CompressionName, compressor: Compressor) {
+    this.#codec = codec
+    this.#compressor = compressor
+  }
+
+  /**
+   * Compresses each run of the frame and builds its request entry. Resolves only after earlier frames for the same
+   * broker.
+   */
+  async compress<Entry>(
+    { brokerId, runs }: Frame<Delivery>,
+    entryOf: (run: Run<Delivery>, records: Uint8Array) => Entry,
+  ): Promise<readonly Entry[]> {
+    const compressed = runs.map(async (run) =>
+      entryOf(run, await compressRun(run, this.#codec, this.#compressor)),
+    )
+    const pending = Promise.all([Promise.all(compressed), this.#lastByBroker.get(brokerId)])
+    const finished = pending.then(
+      () => undefined,
+      () => undefined,
+    )
+    this.#lastByBroker.set(brokerId, finished)
+    try {
+      const [entries] = await pending
+      return entries
+    } finally {
+      if (this.#lastByBroker.get(brokerId) === finished) this.#lastByBroker.delete(brokerId)
+    }
+  }
+}
+
+/** Compresses the batches of a run. A batch that would not shrink is left uncompressed. */
+async function compressRun(
+  run: Run<Delivery>,
+  codec: CompressionName,
+  compressor: Compressor,
+): Promise<Uint8Array> {
+  const compressed = run.batches.map(async (batch) => {
+    const { writer } = batch
+    const records = await compressor.compress(codec, writer.records())
+    const uncompressed = writer.bytes.subarray(writer.start, writer.start + writer.length)
+    return records.length + batchHeaderBytes < uncompressed.length
+      ? compressedBatch({ ...writer.header(), ...producerOf(batch) }, codec, records)
+      : uncompressed
+  })
+  return concatBytes(await Promise.all(compressed))
+}
+
+function compressedBatch(
+  header: Parameters<typeof writeBatchHeader>[2],
+  codec: CompressionName,
+  records: Uint8Array,
+): Uint8Array {
+  const batchBytes = batchHeaderBytes + records.length
+  const bytes = new Uint8Array(batchBytes)
+  bytes.set(records, batchHeaderBytes)
+  writeBatchHeader(bytes, 0, { ...header, batchBytes, compression: codec })
+  return bytes
+}
+
+const requestTimeoutMs = 3000
+
+/**
+ * Obtains an idempotent producer's ID with InitProducerId. Tries every broker, and retries until one responds. Returns
+ * a unique producer ID, a non-retriable error, or undefined if `signal` aborted first. Write permission on any topic
+ * also allows getting an ID, so an authorization error lists the missing permissions on the producer's `topics`.
+ */
+async function requestProducerId(
+  cluster: ClusterView,
+  topics: ReadonlySet<string>,
+  signal: AbortSignal,
+): Promise<number | SluiceError | undefined> {
+  const { clock, entropy } = cluster.ports
+  const backoff = new Backoff(retryBackoff, entropy)
+  const sinceMs = clock.nowMs()
+  while (!signal.aborted) {
+    let canRetry = false
+    let last: SluiceError | undefined
+    for (const address of cluster.candidates()) {
+      const result = await sendOne(cluster, address, signal)
+      if (typeof result === 'number') return result
+      last = result
+      canRetry ||= result.isRetriable || result.outcome === 'unknown' || result.code === 'CANCELLED'
+      if (result.code !== 'CANCELLED')
+        cluster.waits.failed({ what: 'requesting a producer ID', why: result, sinceMs })
+    }
+    if (last !== undefined && !canRetry) {
+      const sinks = [...topics].filter((name) => name !== scheduledTopic)
+      return withMissingPermissions(cluster, last, { sinks }, signal)
+    }
+    cluster.refreshSoon()
+    await sleep(clock, backoff.nextMs(), signal)
+  }
+  return undefined
+}
+
+async function sendOne(
+  cluster: ClusterView,
+  address: Address,
+  signal: AbortSignal,
+): Promise<number | SluiceError> {
+  try {
+    const options = { timeoutMs: requestTimeoutMs, signal }
+    const outcome = await cluster.requestAt(address, 'init-producer-id', {}, options)
+    if (outcome.ok) return outcome.value.producerId
+    return new SluiceError(outcome.code, outcome.message)
+  } catch (cause) {
+    if (!(cause instanceof TransportFault)) throw cause
+    return sluiceErrorOf(cause, 'requesting a producer ID')
   }
 }

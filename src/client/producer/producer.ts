@@ -12,14 +12,20 @@ import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { PendingWrites } from '../handler/pending-writes.ts'
 import { type Delivery, isAwaited } from './deliveries.ts'
-import { copyOf, encodeRecord, iteratorOf, partitionFor, isScheduled } from './encode-record.ts'
+import {
+  copyOf,
+  encodeRecord,
+  iteratorOf,
+  partitionFor,
+  isScheduled,
+  withOrderedKey,
+} from './encode-record.ts'
 import {
   partiallyAcceptedError,
   partiallyRejectedError,
   SluiceError,
   sluiceErrorOf,
 } from '../errors.ts'
-import { withOrderedKey } from './json-keys.ts'
 import { RecordFieldChecker } from './record-field-checker.ts'
 import { ProduceSender, type WriteGuard } from './produce-sender.ts'
 import {

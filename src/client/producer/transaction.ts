@@ -24,9 +24,9 @@ import {
   type IdentityOptions,
   isEpochRejected,
   TransactionalIdentity,
+  type TransactionIdentity,
 } from './transactional-identity.ts'
 import { checkDeadline, deadlineOf, type Deadline } from '../cluster/deadline.ts'
-import { type TransactionIdentity } from './transaction-identity.ts'
 
 /** A group consumer whose offsets a transaction can commit. */
 export interface OffsetSource {

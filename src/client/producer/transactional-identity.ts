@@ -15,7 +15,11 @@ import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import { withMissingPermissions } from '../cluster/permissions.ts'
 import { type Deadline } from '../cluster/deadline.ts'
-import { type TransactionIdentity } from './transaction-identity.ts'
+
+/** Identifies the transaction to which records are written: its transactional ID, producer ID and epoch. */
+export interface TransactionIdentity extends ProducerIdentity {
+  readonly transactionalId: string
+}
 
 export interface IdentityOptions {
   readonly transactionalId: string

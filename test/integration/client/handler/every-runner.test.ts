@@ -8,7 +8,7 @@ import { textOf } from '../../../../src/base/bytes.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
 import { type HandlerContext, type RunOptions } from '../../../../src/client/group/run-options.ts'
 import { type HandledRecord } from '../../../../src/client/handler/options.ts'
-import { RetryAfterError } from '../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../src/client/handler/retry-policy.ts'
 import { startCluster, warningsTo } from '../start-cluster.ts'
 
 type RawRecord = HandledRecord<Uint8Array, Uint8Array | undefined>

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type KStream } from '../../../../src/features/streams/sdk/index.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
-import { RetryAfterError } from '../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../src/client/handler/retry-policy.ts'
 import { appFixture, type Define, numbers, type Pair, pairs } from './app-fixture.ts'
 import { clientWithPause } from './paused-calls.ts'
 

@@ -10,7 +10,7 @@ import { type JobInfo } from '../../../../src/features/queues/client/admin/job-t
 import { type PortableClient } from '../../../portable-client.ts'
 import { awaitTopic } from '../../../../src/client/cluster/topic-lookup.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'
-import { RetryAfterError } from '../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../src/client/handler/retry-policy.ts'
 import { type QueueHandler } from '../../../../src/features/queues/client/worker/queue-options.ts'
 import { Notifier } from '../../../../src/runtime/notifier.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'

@@ -1,5 +1,5 @@
 /** `sluice logdirs …`: lists the log directories of brokers, and moves replicas between them. */
-import { type ScrubDetail, type LogDirDetail } from '../../../../client/admin/cluster-details.ts'
+import { type ScrubDetail, type LogDirDetail } from '../../../../client/admin/admin-types.ts'
 import { type Command } from 'commander'
 import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'

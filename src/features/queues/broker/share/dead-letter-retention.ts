@@ -16,10 +16,7 @@ import {
   type RecordView,
 } from '../../../../protocol/core/record/batch-reader.ts'
 import { readDeadLetter } from '../../../../protocol/core/record/dead-letter-headers.ts'
-import {
-  decodeHandledRanges,
-  HandledOffsets,
-} from '../../../../client/core/handled-dead-letters.ts'
+import { decodeHandledRanges, HandledOffsets } from '../../core/handled-dead-letters.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
 import { openBatch } from '../../../../ports/compressor.ts'

@@ -19,7 +19,7 @@ import {
   HandledOffsets,
   type HandledRange,
   type HandledRanges,
-} from '../../../../client/core/handled-dead-letters.ts'
+} from '../../core/handled-dead-letters.ts'
 import { requestAnyBroker, existingTopic } from '../../../../client/cluster/request-any-broker.ts'
 import { type ConsumedRecord } from '../../../../client/consumer/consumed-record.ts'
 import { errorOfRejection, SluiceError } from '../../../../client/errors.ts'

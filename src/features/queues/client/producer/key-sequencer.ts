@@ -13,8 +13,8 @@ import { SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
 import { type FullProducerOptions } from '../../../../client/records.ts'
 import { type Delivery, isAwaited } from '../../../../client/producer/deliveries.ts'
 import { copyOf } from '../../../../client/producer/encode-record.ts'
-import { OrderLookups } from './order-lookups.ts'
 import { type RoutedRecord, type Sequencer } from '../../../../client/producer/scheduler.ts'
+import { ScheduledClient } from '../schedules/scheduled-admin.ts'
 
 export interface SequencerDeps {
   readonly cluster: ClusterView
@@ -273,4 +273,64 @@ function unorderedError(topic: string, isInTransaction: boolean): SluiceError {
     : ['with delayMs or deliverAtMs', `make its records due more than ${ambiguousMs} ms apart`]
   const message = `a queue with orderBy or keyConcurrency reads ${topic}, or has not started and may read it, and deduplicationId ${what} cannot keep the order of a key: ${advice}, or omit the ID`
   return new SluiceError('INVALID_ARGUMENT', message)
+}
+
+interface LookupDeps {
+  readonly cluster: ClusterView
+  readonly lifecycle: Lifecycle
+  readonly timeoutMs: number
+  /** Returns false while `__scheduled` is being looked up or created. */
+  readonly isReady: () => boolean
+  readonly wake: () => void
+}
+
+interface Lookup {
+  result?: boolean | SluiceError
+  expiresAtMs: number
+}
+
+const resultMs = 5000
+const failureMs = 1000
+const topicCountMax = 1000
+
+/** Knows whether a queue that is ordered by key reads a topic. A producer asks only about a record whose order it cannot keep. */
+class OrderLookups {
+  readonly #deps: LookupDeps
+  readonly #lookups = new RecentMap<string, Lookup>(topicCountMax)
+
+  constructor(deps: LookupDeps) {
+    this.#deps = deps
+  }
+
+  /** Returns undefined until the cluster has responded, and then calls `wake`. Throws `SluiceError`. */
+  isOrdered(topic: string): boolean | undefined {
+    const { cluster, lifecycle, timeoutMs, isReady, wake } = this.#deps
+    const { clock } = cluster.ports
+    const known = this.#lookups.get(topic)
+    if (known !== undefined && clock.nowMs() < known.expiresAtMs) {
+      if (known.result instanceof SluiceError) throw known.result
+      return known.result
+    }
+    if (!isReady()) return undefined
+    const lookup: Lookup = { expiresAtMs: Infinity }
+    this.#lookups.set(topic, lookup)
+    lifecycle.spawn('order-lookup', async (signal) => {
+      const request = { topic, ids: [], waitMsMax: 0, wantsOrder: true } as const
+      const call = {
+        scheduledPartition: 0,
+        request,
+        deadline: { atMs: clock.nowMs() + timeoutMs, signal },
+      }
+      lookup.result = await new ScheduledClient(cluster, 0)
+        .request('describe-scheduled', call)
+        .then(
+          ({ response }) => response.isOrdered === true,
+          (cause: unknown) => sluiceErrorOf(cause, 'the send'),
+        )
+      lookup.expiresAtMs =
+        clock.nowMs() + (lookup.result instanceof SluiceError ? failureMs : resultMs)
+      wake()
+    })
+    return undefined
+  }
 }

@@ -22,12 +22,11 @@ import { partitionOfKey } from '../../../../client/core/murmur2.ts'
 import { partitionOfName } from '../../core/schedule/scheduled-partition.ts'
 import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
-import { type Delivery, isAwaited } from '../../../../client/producer/deliveries.ts'
+import { type Delivery, isAwaited, withJobId } from '../../../../client/producer/deliveries.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { type FullProducerOptions, type ProducerRecord } from '../../../../client/records.ts'
 import { type ProducerTopic } from '../../../../client/producer/waiting-calls.ts'
 import { SendOutcomes } from './send-outcomes.ts'
-import { withJobId } from '../../../../client/producer/send-result.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import {
   type RoutedRecord,

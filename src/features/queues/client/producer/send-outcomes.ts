@@ -10,8 +10,7 @@ import { type Notifier } from '../../../../runtime/notifier.ts'
 import { ScheduledClient } from '../schedules/scheduled-admin.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
-import { type Delivery } from '../../../../client/producer/deliveries.ts'
-import { withJobId } from '../../../../client/producer/send-result.ts'
+import { type Delivery, withJobId } from '../../../../client/producer/deliveries.ts'
 
 /** A record that `__scheduled` has acknowledged. */
 export interface StoredSend {

@@ -4,7 +4,7 @@ import { unregisteredSchemaId, type ScheduleDefinition } from '../../core/api/sc
 import { subjectOf } from '../../../../protocol/core/record/schema-id.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { type Deadline } from '../../../../client/cluster/deadline.ts'
-import { encodeRecord } from '../../../../client/producer/encode-record.ts'
+import { encodeRecord, withOrderedKey } from '../../../../client/producer/encode-record.ts'
 import { type ProducerRecord } from '../../../../client/records.ts'
 import {
   bindingOf,
@@ -13,7 +13,6 @@ import {
   type SchemaBinding,
 } from '../../../../client/schema-binding.ts'
 import { type TopicHandle } from '../../../../client/topic-handle.ts'
-import { withOrderedKey } from '../../../../client/producer/json-keys.ts'
 
 type Side = 'key' | 'value'
 

@@ -2,7 +2,7 @@
 import { type ItemError } from '../../../../protocol/core/api/error-code.ts'
 import { type Operation, type Span, type Tracer } from '../../../../ports/tracer.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
-import { traceReceive } from '../../../../client/consumer/receive-trace.ts'
+import { traceReceive } from '../../../../client/consumer/fetch-collector.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { type Job } from './job.ts'
 

@@ -17,7 +17,7 @@
 import { present } from '../../../../base/assert.ts'
 import { concatBytes, textOf, utf8 } from '../../../../base/bytes.ts'
 import { type TopicId } from '../../../../base/id.ts'
-import { incompleteMsMax } from '../../../../client/core/catch-up.ts'
+import { incompleteMsMax } from '../../core/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { type Clock } from '../../../../ports/clock.ts'
 import { StorageFault } from '../../../../ports/fault.ts'

@@ -5,7 +5,7 @@
  */
 import { offset, partitionIndex } from '../../../../base/id.ts'
 import { PartitionReader } from '../../../../client/core/partition-reader.ts'
-import { CatchUp } from '../../../../client/core/catch-up.ts'
+import { CatchUp } from '../../core/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { cancelled } from '../../../../client/cluster/deadline.ts'
 import { TimeSlicer } from '../../../../runtime/time-slicer.ts'

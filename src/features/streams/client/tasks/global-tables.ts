@@ -2,7 +2,7 @@
  * Maintains a process's global tables in a dedicated task that reads every partition of their topics, like
  * `GlobalStreamThread` in Kafka Streams.
  */
-import { CatchUp } from '../../../../client/core/catch-up.ts'
+import { CatchUp } from '../../core/catch-up.ts'
 import { Task } from '../../core/topology/task.ts'
 import { type Subtopology } from '../../core/topology/topology.ts'
 import { TimeSlicer } from '../../../../runtime/time-slicer.ts'

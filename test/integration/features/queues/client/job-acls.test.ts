@@ -1,7 +1,7 @@
 /** Runs each call of `client.jobs` as a separate principal, which has only the ACLs of `docs/security/required-acls.md`. */
 import { expect, test } from 'vitest'
 import { type NewAcl } from '../../../../../src/client/admin/security-admin.ts'
-import { RetryAfterError } from '../../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
 import { secured } from '../schedule/schedule-fixture.ts'
 import { onCluster } from '../../../client/cluster-fixture.ts'
 

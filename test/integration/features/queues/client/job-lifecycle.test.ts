@@ -1,6 +1,6 @@
 /** Tests that a job is kept, and that its ID works, until the job is completed, dead or cancelled. */
 import { expect, test } from 'vitest'
-import { RetryAfterError } from '../../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
 import { storeSettings } from '../../tiered-storage/tiered/tiered-fixture.ts'
 import { group, jobs, numbers } from './jobs.ts'
 import { once, startQueue } from './queue-fixture.ts'

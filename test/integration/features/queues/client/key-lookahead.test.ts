@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/testkit/index.ts'
-import { RetryAfterError } from '../../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
 import { sleep } from '../../../../../src/runtime/sleep.ts'
 import { startCluster } from '../../../client/start-cluster.ts'
 import { jobs, numbers } from './jobs.ts'

@@ -7,7 +7,7 @@ import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import { type ShareFetchRequest } from '../../../../../src/features/queues/core/api/share-groups.ts'
 import { type CompressionName } from '../../../../../src/protocol/core/record/compression.ts'
 import { discardJobs } from '../../../../../src/features/queues/client/admin/discard-jobs.ts'
-import { RetryAfterError } from '../../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
 import {
   type QueueContext,
   type QueueRunOptions,

@@ -5,7 +5,7 @@
 import { expect, onTestFailed, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../../../../src/base/random.ts'
-import { RetryAfterError } from '../../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
 import { jobs } from './jobs.ts'
 import { drivers, longMs, type QueueDriver, topics } from './option-drivers.ts'
 import {

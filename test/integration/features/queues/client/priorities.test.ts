@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/testkit/index.ts'
-import { RetryAfterError } from '../../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
 import { withPriority } from '../../../../../src/features/queues/client/worker/priorities.ts'
 import { type QueueRunOptions } from '../../../../../src/features/queues/client/worker/queue-options.ts'
 import { serde } from '../../../../../src/client/serde.ts'

@@ -4,7 +4,7 @@ import {
   connectorTopicConfigs,
 } from '../../../../../../src/cluster/ownership/core/names.ts'
 import { StreamsBuilder } from '../../../../../../src/features/streams/core/topology/builder/streams-builder.ts'
-import { RetryAfterError } from '../../../../../../src/client/handler/retry-after.ts'
+import { RetryAfterError } from '../../../../../../src/client/handler/retry-policy.ts'
 import { serde } from '../../../../../../src/client/serde.ts'
 import { topic } from '../../../../../../src/client/topic-handle.ts'
 import { StreamsApp } from '../../../../../../src/features/streams/client/streams-app.ts'

@@ -2,8 +2,8 @@
  * The records of `TOPIC.settled`, which list the retried and deleted records of a dead-letter topic. The SDK writes them
  * and omits those offsets from its lists. Partition leaders read them, because retention spares all other dead letters.
  */
-import { textOf, utf8 } from '../../base/bytes.ts'
-import { partitionOrigins, type TopicOrigin } from '../../config/record-origins.ts'
+import { textOf, utf8 } from '../../../base/bytes.ts'
+import { partitionOrigins, type TopicOrigin } from '../../../config/record-origins.ts'
 
 export type HandledRange = [from: number, to: number]
 

@@ -3,7 +3,7 @@
  * after it was written, so a copy that has been incomplete for that long may keep deleted rows. It does not matter
  * whether the process was suspended, the leader was unreachable, or the reader was too slow.
  */
-import { type PartitionReader } from './partition-reader.ts'
+import { type PartitionReader } from '../../../client/core/partition-reader.ts'
 
 /** Half of the default `delete.retention.ms`. The other half allows for clock adjustments. */
 export const incompleteMsMax = 43_200_000
