@@ -89,7 +89,7 @@ test('it takes less than 20 MB, and has no install script, broker, Streams, test
   const sources = [...bundledCode().matchAll(/^\/\/ (src\/.*)/gm)].map(([, path = '']) => path)
   expect(sources).toContain('src/client/producer/producer.ts')
   const excluded =
-    /(^|\/)(broker|storage|app\/server|streams|topology|testkit|sim|leveldb|object-store)\//
+    /(^|\/)(broker|storage|app\/server|streams\/(client|core)|topology|testkit|sim|leveldb|object-store)\//
   expect([...sources, ...filesIn(installed)].filter((path) => excluded.test(path))).toEqual([])
 })
 

@@ -40,6 +40,9 @@ import { callerTlsOf, type TlsOptions } from './client-tls.ts'
 import { sdkFeatures } from '../../features/sdk.ts'
 import { type SdkFeature } from './sdk-feature.ts'
 
+// Every declaration of `Client` includes the members that the features merge into it.
+export type {} from '../../features/sdk.ts'
+
 /** Receives the client's log entries. Compatible with pino and similar loggers. */
 export type Logger = Readonly<
   Record<LogLevel, (fields: Readonly<Record<string, unknown>>, event: string) => void>

@@ -1,6 +1,4 @@
 /** The names of mirrors that `sluice` exports. */
-// Includes the members that `sdk.ts` adds in the package's declarations.
-export type {} from './sdk.ts'
 export {
   type MirrorAdmin,
   type MirrorSelector,

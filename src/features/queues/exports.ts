@@ -1,6 +1,4 @@
 /** The names of queues that `sluice` exports. */
-// Includes the members that `sdk.ts` adds in the package's declarations.
-export type {} from './sdk.ts'
 export { type AddedJob } from './client/jobs/added-job.ts'
 export { type JobQueue } from './client/jobs/job-queue.ts'
 export {
