@@ -53,7 +53,12 @@ function isWarning(path: string, lines: readonly string[], index: number): boole
   if (/^\s*(?:\/\/|\/?\*)/.test(line)) return false
   if (warningCode.some((pattern) => pattern.test(line))) return true
   // A function that builds warnings has their declaration.
-  if (!path.includes('/cli/') || !/\bnote\((?!\w+: )/.test(line) || line.includes('Warnings('))
+  // In a check of `doctor`, `note` builds a finding.
+  if (
+    !/\/cli\/(?!check-)/.test(path) ||
+    !/\bnote\((?!\w+: )/.test(line) ||
+    line.includes('Warnings(')
+  )
     return false
   const callLength = line.endsWith('(')
     ? lines.slice(index).findIndex((one) => /^\s*\)/.test(one))

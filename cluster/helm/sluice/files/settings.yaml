@@ -80,6 +80,8 @@ rules:
   delete.topic.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   early.start.listeners: {}
   eligible.leader.replicas.enable: {}
+  errors.deadletterqueue.auto.create.topics.enable: {}
+  errors.deadletterqueue.topic.name.prefix: {}
   fetch.max.bytes: {"expected":"an integer from 1024 to 67108864","pattern":"^-?\\d{1,16}$","min":1024,"max":67108864}
   fetch.purgatory.purge.interval.requests: {}
   file.delete.delay.ms: {"expected":"an integer of at least 0","pattern":"^-?\\d{1,16}$","min":0,"max":9007199254740991,"allowsUnlimited":true}
@@ -87,6 +89,7 @@ rules:
   follower.replication.throttled.rate: {"expected":"an integer of at least 1, or -1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"also":-1,"allowsUnlimited":true}
   follower.replication.throttled.replicas: {"expected":"a list of * or PARTITION:BROKER","pattern":"^(\\*|\\d{1,10}:\\d{1,10})$","isString":true,"isList":true}
   group.consumer.assignment.interval.ms: {"expected":"an integer from 0 to 60000","pattern":"^-?\\d{1,16}$","min":0,"max":60000}
+  group.consumer.assignor.offload.enable: {}
   group.consumer.assignors: {}
   group.consumer.heartbeat.interval.ms: {"expected":"an integer of at least 10","pattern":"^-?\\d{1,16}$","min":10,"max":9007199254740991,"allowsUnlimited":true}
   group.consumer.max.assignment.interval.ms: {}
@@ -110,8 +113,10 @@ rules:
   group.max.size: {"expected":"an integer of at least 1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"allowsUnlimited":true}
   group.min.session.timeout.ms: {"expected":"an integer of at least 1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"allowsUnlimited":true}
   group.share.assignment.interval.ms: {}
+  group.share.assignor.offload.enable: {}
   group.share.assignors: {}
   group.share.delivery.count.limit: {"expected":"an integer from 1 to 1000","pattern":"^-?\\d{1,16}$","min":1,"max":1000}
+  group.share.dlq.manager.class.name: {}
   group.share.enable: {}
   group.share.heartbeat.interval.ms: {"expected":"an integer from 10 to 600000","pattern":"^-?\\d{1,16}$","min":10,"max":600000}
   group.share.initialize.retry.interval.ms: {}
@@ -134,7 +139,10 @@ rules:
   group.share.persister.class.name: {}
   group.share.record.lock.duration.ms: {"expected":"an integer from 1000 to 3600000","pattern":"^-?\\d{1,16}$","min":1000,"max":3600000}
   group.share.session.timeout.ms: {"expected":"an integer from 1000 to 3600000","pattern":"^-?\\d{1,16}$","min":1000,"max":3600000}
+  group.streams.acceptable.recovery.lag: {}
   group.streams.assignment.interval.ms: {"expected":"an integer from 0 to 60000","pattern":"^-?\\d{1,16}$","min":0,"max":60000}
+  group.streams.assignor.offload.enable: {}
+  group.streams.assignors: {}
   group.streams.heartbeat.interval.ms: {"expected":"an integer of at least 10, or -1","pattern":"^-?\\d{1,16}$","min":10,"max":9007199254740991,"also":-1,"allowsUnlimited":true}
   group.streams.initial.rebalance.delay.ms: {"expected":"an integer from 0 to 60000","pattern":"^-?\\d{1,16}$","min":0,"max":60000}
   group.streams.max.assignment.interval.ms: {}
@@ -142,11 +150,17 @@ rules:
   group.streams.max.session.timeout.ms: {}
   group.streams.max.size: {}
   group.streams.max.standby.replicas: {}
+  group.streams.max.warmup.replicas: {}
   group.streams.min.assignment.interval.ms: {}
   group.streams.min.heartbeat.interval.ms: {}
   group.streams.min.session.timeout.ms: {}
+  group.streams.min.task.offset.interval.ms: {}
   group.streams.num.standby.replicas: {"expected":"an integer from 0 to 100","pattern":"^-?\\d{1,16}$","min":0,"max":100}
+  group.streams.num.warmup.replicas: {}
+  group.streams.rack.aware.assignment.tags: {}
   group.streams.session.timeout.ms: {"expected":"an integer of at least 100, or -1","pattern":"^-?\\d{1,16}$","min":100,"max":9007199254740991,"also":-1,"allowsUnlimited":true}
+  group.streams.task.offset.interval.ms: {}
+  group.streams.topology.description.plugin.class: {}
   host.name: {}
   http.anonymous.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.changes.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
@@ -214,6 +228,8 @@ rules:
   log.message.timestamp.difference.max.ms: {}
   log.message.timestamp.type: {"expected":"one of CreateTime, LogAppendTime","pattern":"(?i)^(CreateTime|LogAppendTime)$"}
   log.preallocate: {}
+  log.remote.copy.lag.bytes: {}
+  log.remote.copy.lag.ms: {}
   log.retention.bytes: {"expected":"an integer of at least -1","pattern":"^-?\\d{1,16}$","min":-1,"max":9007199254740991,"allowsUnlimited":true}
   log.retention.check.interval.ms: {"expected":"an integer of at least 1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"allowsUnlimited":true}
   log.retention.hours: {"expected":"an integer of at least -1","pattern":"^-?\\d{1,16}$","min":-1,"max":9007199254740991,"allowsUnlimited":true}
@@ -231,6 +247,7 @@ rules:
   max.connections.per.ip.overrides: {"expected":"a list of HOST:COUNT, such as 10.0.0.5:100","pattern":"^(?:[\\w.:-]+|\\[[\\w.:]+\\])\\s*:\\s*\\d{1,10}$","isString":true,"isList":true}
   max.connections.per.ip: {"expected":"an integer from 0 to 2147483647","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647}
   max.connections: {"expected":"an integer from 0 to 2147483647","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647}
+  max.decompressed.message.bytes: {}
   max.incremental.fetch.session.cache.slots: {}
   max.request.partition.size.limit: {}
   message.max.bytes: {"expected":"an integer from 1024 to 67108864","pattern":"^-?\\d{1,16}$","min":1024,"max":67108864}
@@ -314,6 +331,8 @@ rules:
   sasl.mechanism.controller.protocol: {}
   sasl.mechanism.inter.broker.protocol: {}
   sasl.mechanism: {}
+  sasl.oauthbearer.allow.unverified.audience: {}
+  sasl.oauthbearer.allow.unverified.issuer: {}
   sasl.oauthbearer.clock.skew.seconds: {"expected":"an integer of at least 0","pattern":"^-?\\d{1,16}$","min":0,"max":9007199254740991,"allowsUnlimited":true}
   sasl.oauthbearer.expected.audience: {"isString":true,"isList":true}
   sasl.oauthbearer.expected.issuer: {"isString":true}
