@@ -4,7 +4,7 @@
  */
 
 /** `scripts/check.ts` sets this, unless it runs with `--full`. */
-const isSample = process.env['TEST_SAMPLE'] === '1'
+export const isSample = process.env['TEST_SAMPLE'] === '1'
 
 /** All cases, or in CI only `count` of them: the first, and others at even distances. */
 export function sample<T>(cases: readonly T[], count = 1): readonly T[] {
