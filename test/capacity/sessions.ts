@@ -4,7 +4,7 @@ import { present } from '../../src/base/assert.ts'
 import { utf8 } from '../../src/base/bytes.ts'
 import { reject } from '../../src/protocol/core/api/error-code.ts'
 import { FetchSessions } from '../../src/protocol/kafka/core/apis/fetch-sessions.ts'
-import { ShareSessions } from '../../src/features/queues/core/kafka/share-sessions.ts'
+import { ShareSessions } from '../../src/features/queues/core/kafka/share-fetch.ts'
 import { SaslSessions } from '../../src/protocol/grpc/auth/sasl-sessions.ts'
 import { sessionKey } from '../../src/protocol/grpc/metadata-keys.ts'
 import { WebAuthenticator } from '../../src/protocol/http/web-authenticator.ts'
@@ -186,7 +186,7 @@ const pendingConnections = capacity({
 /** Each session has `partitionCount` partitions, and `add` counts sessions or, if they have any, partitions. */
 const shareSessions = (limit: string, partitionCount: number) =>
   capacity({
-    limits: [`features/queues/core/kafka/share-sessions.ts#${limit}`],
+    limits: [`features/queues/core/kafka/share-fetch.ts#${limit}`],
     title: partitionCount === 0 ? 'share sessions' : 'partitions of share sessions',
     ends: ['close'],
     run: async (_, use) => {

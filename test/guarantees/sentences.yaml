@@ -355,7 +355,7 @@
       title: 'the $copy copy is caught up or replaced: $role, $guarantee'
       case: torn
       mutant:
-        - features/streams/client/state/numbered-batches.ts
+        - features/streams/client/state/disk-state.ts
         - first === 0 && entries.length === 2
         - 'true'
 
@@ -382,7 +382,7 @@
       title: an %s store is reported by %s nodes, and nothing is lost when the real one returns
       case: series
       mutant:
-        - features/tiered-storage/broker/backup/series-mark.ts
+        - features/tiered-storage/broker/backup/backup-manager.ts
         - nextSequence(head.points) > taken
         - 'true'
     - file: integration/features/tiered-storage/tiered/missing-store
@@ -967,7 +967,7 @@
     - file: integration/features/queues/client/job-lifecycle
       title: jobs that %s has purged are cancelled in lookups, lists and counts, through a restart and a second purge
       mutant:
-        - features/queues/core/coordinator/purged-ranges.ts
+        - features/queues/core/coordinator/job-decisions.ts
         - '{ first: before.endOffset, last: Infinity },'
         - ''
 

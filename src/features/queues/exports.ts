@@ -1,6 +1,5 @@
 /** The names of queues that `sluice` exports. */
-export { type AddedJob } from './client/jobs/added-job.ts'
-export { type JobQueue } from './client/jobs/job-queue.ts'
+export { type AddedJob, type JobQueue } from './client/jobs/job-queue.ts'
 export {
   type AddJobOptions,
   type JobDetails,

@@ -4,7 +4,7 @@ import { type queueEndpoints } from './endpoints.ts'
 import { type ClusterAccess } from '../../app/web/cluster-access.ts'
 import { type ShareGroupHooks } from '../../app/web/web-hooks.ts'
 import { type Outcome, reject } from '../../protocol/core/api/error-code.ts'
-import { readScheduledBacklogs } from './client/schedules/scheduled-backlog.ts'
+import { readScheduledBacklogs } from './client/schedules/scheduled-admin.ts'
 import { type ChangeScheduledRequest } from './core/api/scheduled.ts'
 
 const shareGroups: ShareGroupHooks<ClusterAccess> = {

@@ -1,6 +1,6 @@
 /** What tiered storage and backups add to a node. */
 import { type NodeFeature } from '../../node/node-feature.ts'
-import { openStoreCheck } from './broker/open-store-check.ts'
+import { openStoreCheck } from './broker/tiered/store-check.ts'
 import { TieredStorageService } from './broker/tiered-storage-service.ts'
 import { tieredController } from './core/controller/tiered-storage.ts'
 import { secretOfStore } from './ports/object-store.ts'

@@ -86,7 +86,7 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     begin: untilDeleted,
   },
   'objects-of-a-deleted-topic': {
-    sources: ['features/tiered-storage/broker/tiered/deleted-topic-cleaner.ts'],
+    sources: ['features/tiered-storage/broker/tiered/remote-log-manager.ts'],
     config: tiered,
     begin: async (on, name) => {
       await on.send(0, 1, name)
@@ -237,7 +237,7 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
 /** The other files that read the time, and why a wrong one destroys nothing there. */
 export const untimedSources: Readonly<Record<string, string>> = {
   'features/queues/broker/share/leader-share-group.ts': 'it only chooses where a new group starts',
-  'features/tables/broker/delete-table.ts': 'it only dates a deleted table',
+  'features/tables/broker/table-requests.ts': 'it only dates a deleted table',
   'features/mirrors/broker/mirror-partition.ts': 'the source keeps the records',
   'cluster/raft/snapshot-generator.ts': 'a snapshot has what is trimmed',
   'runtime/skipped-time.ts': 'it provides the time',

@@ -5,7 +5,7 @@ import {
   type PostgresCopyOptions,
   resnapshotSource,
 } from '../../../src/features/postgres/sdk/index.ts'
-import { PointReader } from '../../../src/features/postgres/sdk/point-reader.ts'
+import { PointReader } from '../../../src/features/postgres/sdk/state-topic.ts'
 import { outputOf } from '../external-programs.ts'
 import { type Instance, isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 

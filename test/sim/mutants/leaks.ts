@@ -4,7 +4,7 @@ import { type Mutant } from './mutant.ts'
 export const leakMutants: readonly Mutant[] = [
   {
     name: 'leak: a broker remembers every deleted tiered topic',
-    file: 'src/features/tiered-storage/broker/tiered/deleted-topic-cleaner.ts',
+    file: 'src/features/tiered-storage/broker/tiered/remote-log-manager.ts',
     find: 'this.#deletedAtMs.delete(topicId)',
     replacement: 'continue',
     scenario: 'year',

@@ -42,7 +42,7 @@ export const mirrorMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a mirrored offset is not rewound with the source',
-    file: 'src/features/mirrors/core/mirror-offsets.ts',
+    file: 'src/features/mirrors/core/group-offsets.ts',
     find: 'local.offset === local.mirroredOffset || ',
     replacement: '',
   },

@@ -64,7 +64,7 @@ export const queueMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a new leader resets the delivery counts',
-    file: 'src/features/queues/core/partition/saved-ranges.ts',
+    file: 'src/features/queues/core/partition/share-partition.ts',
     find: 'range.deliveryCount = deliveryCount',
     replacement: `range.deliveryCount = phase === 'held' ? 1 : 0`,
   },

@@ -136,7 +136,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a schedule takes a running job for finished',
-    file: 'src/features/queues/broker/share/job-finished.ts',
+    file: 'src/features/queues/broker/share/describe-jobs.ts',
     find: ` || state === 'running'`,
     replacement: '',
   },

@@ -51,7 +51,7 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'the objects of failed uploads are never swept',
-    file: 'src/features/tiered-storage/broker/tiered/sweeper.ts',
+    file: 'src/features/tiered-storage/broker/tiered/tier-maintenance.ts',
     find: 'if (this.#runsUntilList-- <= 0) {',
     replacement: 'if (false) {',
   },

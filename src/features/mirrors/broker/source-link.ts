@@ -7,12 +7,9 @@
  */
 import { present } from '../../../base/assert.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
-import {
-  type SourceAccess,
-  type SourceCredentials,
-} from '../../../protocol/core/api/mirror-state.ts'
+import { type SourceAccess, type SourceCredentials, type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
 import { type Address, addressText } from '../../../client/core/address.ts'
-import { plaintextCredentialsOf } from '../core/plaintext-credentials.ts'
+import { plaintextCredentialsOf } from '../core/secret-references.ts'
 import { bearerMessage } from '../../../protocol/core/security/bearer.ts'
 import { ScramClient, type ScramMechanism } from '../../../protocol/core/security/scram.ts'
 import { type ServedVersions } from '../../../protocol/kafka/core/apis/plan.ts'
@@ -24,10 +21,10 @@ import {
   saslHandshakeApi,
 } from '../../../protocol/kafka/core/schemas/security.ts'
 import { TransportFault } from '../../../ports/fault.ts'
-import { type KafkaConnection } from '../ports/kafka-connector.ts'
+import { type KafkaConnection, type Secrets } from '../ports/kafka-connector.ts'
 import { type Ports } from '../../../ports/ports.ts'
 import { Semaphore } from '../../../runtime/semaphore.ts'
-import { resolveCredentials, resolveTls } from './source-credentials.ts'
+import { parseSecretReference } from '../../../protocol/core/security/secret-reference.ts'
 
 export type SourcePorts = Pick<Ports, 'clock' | 'kafka' | 'passwords' | 'secrets'>
 
@@ -44,6 +41,8 @@ const idleTimeoutMs = 5000
 /** The connection re-authenticates after this fraction of the session lifetime. */
 const reauthFraction = 0.8
 const nonceBytes = 24
+
+
 
 export class SourceLink {
   readonly address: Address
@@ -249,4 +248,39 @@ export async function orFault<T>(work: Promise<T>): Promise<T | TransportFault> 
 
 export function unreachableMessage({ message }: TransportFault): string {
   return `Cannot query the source: ${message}.`
+}
+
+/**
+ * Resolves the secret references in a source's credentials. Nothing is cached, so a rotated secret applies to the next
+ * connection. Rejects with `TransportFault`.
+ */
+async function resolveCredentials(
+  login: SourceCredentials,
+  secrets: Secrets | undefined,
+): Promise<SourceCredentials> {
+  return { ...login, password: (await valueOf(login.password, secrets)) ?? login.password }
+}
+
+/** Returns `tls` itself when it has no references, so that its parsed certificates are reused. Rejects with `TransportFault`. */
+async function resolveTls(tls: SourceTls, secrets: Secrets | undefined): Promise<SourceTls> {
+  let resolved = tls
+  for (const field of ['ca', 'cert', 'key', 'passphrase'] as const) {
+    const value = await valueOf(tls[field], secrets)
+    // PEM blocks are concatenated, so each must end with a newline.
+    if (value !== undefined)
+      resolved = { ...resolved, [field]: field === 'passphrase' ? value : `${value}\n` }
+  }
+  return resolved
+}
+
+/** Returns undefined for a literal value. */
+async function valueOf(
+  given: string | undefined,
+  secrets: Secrets | undefined,
+): Promise<string | undefined> {
+  const reference = parseSecretReference(given)
+  if (reference === undefined) return undefined
+  if (secrets === undefined)
+    throw new TransportFault('rejected', 'this cluster cannot resolve references to credentials')
+  return secrets.read(reference)
 }

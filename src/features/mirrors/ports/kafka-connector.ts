@@ -1,8 +1,9 @@
 /**
- * The port for a node's connections to the brokers of another Kafka-protocol cluster, which mirrors use. Connections
- * carry opaque frames. Implemented by `features/mirrors/host/source-connection.ts` and by `test/sim/scenarios/mirror`.
+ * The ports of mirrors: connections to the brokers of another Kafka-protocol cluster, and the secrets that authenticate
+ * them. Connections carry opaque frames. Implemented by `host/` and by `test/sim/scenarios/mirror`.
  */
 import { type SourceCredentials, type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
+import { type SecretReference } from '../../../protocol/core/security/secret-reference.ts'
 
 export interface KafkaEndpoint {
   readonly host: string
@@ -37,9 +38,22 @@ export interface KafkaConnector {
   readonly token: (credentials: SourceCredentials) => Promise<SourceToken>
 }
 
+/** The files and environment variables of a node that a mirror's credentials may reference. */
+export interface Secrets {
+  /**
+   * Reads the current value. Rejects with `TransportFault`, whose message names the reference and never contains a
+   * value.
+   */
+  readonly read: (reference: SecretReference) => Promise<string>
+}
+
+
+
 declare module '../../../ports/ports.ts' {
   interface Ports {
     /** If absent, mirrors cannot connect to their source. */
     readonly kafka?: KafkaConnector
+    /** If absent, a mirror's credentials cannot reference secrets. */
+    readonly secrets?: Secrets
   }
 }

@@ -1,8 +1,7 @@
 /** Turns the rows and changes of one relation into records: the row as JSON, or Debezium's envelope. */
 import { present } from '../../../base/assert.ts'
-import { currentName } from './column-history.ts'
 import { type Lsn, type RowChange, type Tuple } from './pgoutput.ts'
-import { type CapturedTable, keyFieldsOf, keyFormsOf } from './tables.ts'
+import { type CapturedTable, keyFieldsOf, keyFormsOf, currentName } from './tables.ts'
 import { jsonEncoderOf, type ValueForm } from './values.ts'
 
 /** `row`: the value is the row. `debezium`: the value is Debezium's envelope, with `before`, `after` and `op`. */

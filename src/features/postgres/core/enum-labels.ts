@@ -3,9 +3,8 @@
  * catalog does not show whether a new value has had another label. Only the rows reveal that.
  */
 import { type EncodedColumn } from './change-records.ts'
-import { currentName } from './column-history.ts'
 import { type Tuple } from './pgoutput.ts'
-import { type Column } from './tables.ts'
+import { type Column, currentName } from './tables.ts'
 
 /** Returns whether each enum value of a row has a label of the stored definition. */
 export type LabelCheck = (row: Tuple | undefined) => boolean

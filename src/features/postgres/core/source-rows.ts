@@ -1,10 +1,8 @@
 /** Reads the records of a source's topic as writes to the columns that its table has now. */
-import { currentFields, currentName } from './column-history.ts'
 import { type ChangeFormat } from './change-records.ts'
-import { jsonFields, jsonItems, jsonString } from './json-parts.ts'
 import { type RowWrite } from './sink-statements.ts'
-import { type CapturedTable, type Column } from './tables.ts'
-import { postgresTextOf, type ValueForm } from './values.ts'
+import { type CapturedTable, type Column, currentFields, currentName } from './tables.ts'
+import { postgresTextOf, type ValueForm, jsonFields, jsonItems, jsonString } from './values.ts'
 
 export type SourceTable = Pick<CapturedTable, 'columns' | 'key' | 'keyFields'>
 

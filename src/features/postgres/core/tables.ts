@@ -1,4 +1,4 @@
-/** The definition of a PostgreSQL table, and what a source stores about it. */
+/** The definition of a PostgreSQL table, and what a source stores about it, including the history of its columns. */
 import { type ValueForm } from './values.ts'
 
 export interface Column {
@@ -154,6 +154,10 @@ export interface CapturedTable extends Table {
   readonly problem?: TableProblem
 }
 
+
+type History = Pick<Column, 'name' | 'formerNames' | 'missingJson'>
+
+
 export function keyFieldsOf({ keyFields, key }: CapturedTable): readonly string[] {
   return keyFields ?? key
 }
@@ -168,4 +172,27 @@ export function fieldNamesOf({ columns, droppedNames = [] }: CapturedTable): rea
     ...droppedNames,
     ...columns.flatMap(({ name, formerNames = [] }) => [...formerNames, name]),
   ]
+}
+
+/**
+ * The name that the column of a field has now. Undefined if it was dropped. Within one generation of a topic, a field
+ * name always means the same column, so the offset of a record does not matter.
+ */
+export function currentName(columns: readonly History[], field: string): string | undefined {
+  return columns.find(
+    ({ name, formerNames }) => name === field || formerNames?.includes(field) === true,
+  )?.name
+}
+
+/** The JSON text of each column, given that of each field of a record. */
+export function currentFields(
+  columns: readonly History[],
+  fields: ReadonlyMap<string, string>,
+): Map<string, string> {
+  const current = new Map<string, string>()
+  for (const { name, formerNames = [], missingJson = 'null' } of columns) {
+    const field = fields.has(name) ? name : formerNames.find((former) => fields.has(former))
+    current.set(name, fields.get(field ?? name) ?? missingJson)
+  }
+  return current
 }

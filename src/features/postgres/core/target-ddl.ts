@@ -2,9 +2,8 @@
  * Plans the DDL that gives a target the columns and partitions that its source has now. A change that an operator has
  * already made to the target is skipped.
  */
-import { currentName } from './column-history.ts'
 import { portableType, quoteName, relationOf } from './sink-statements.ts'
-import { type CapturedTable, type Column, type Partition, type Table } from './tables.ts'
+import { type CapturedTable, type Column, type Partition, type Table, currentName } from './tables.ts'
 import { postgresTextOf } from './values.ts'
 
 export type SourceDefinition = Pick<Table, 'id' | 'columns' | 'key' | 'partitions'>

@@ -2,7 +2,6 @@
  * Converts between PostgreSQL's text form of a value and JSON text, without loss. A value is a JSON number only if
  * every parser reads it exactly. The JSON of a key selects its partition, so this mapping is a stored format.
  */
-import { closingQuoteOf, jsonItems, jsonString } from './json-parts.ts'
 
 /** How the values of a column appear in JSON. A domain has the form of its base type. */
 export interface ValueForm {
@@ -25,6 +24,8 @@ const scalars = new Map<number, ValueForm['scalar']>([
   [1114, 'timestamp'],
   [1184, 'timestamp'], // timestamptz
 ])
+
+
 
 export function scalarFormOf(typeId: number): ValueForm {
   return { scalar: scalars.get(typeId) ?? 'string', isArray: false }
@@ -90,4 +91,48 @@ function arrayLiteral(json: string, form: ValueForm, dimension: number): string 
     return text === null ? 'NULL' : `"${text.replaceAll(/["\\]/g, '\\$&')}"`
   })
   return `{${items.join(',')}}`
+}
+
+/**
+ * The JSON text of each field of an object. The last of duplicate names wins. Like `jsonItems`, it splits valid JSON
+ * one level deep. Numbers therefore keep their digits, and a nested document is neither rewritten nor limited in depth.
+ */
+export function jsonFields(object: string): Map<string, string> {
+  const parts = jsonItems(object)
+  const fields = new Map<string, string>()
+  for (let at = 0; at < parts.length; at += 2)
+    fields.set(jsonString(parts[at] ?? ''), parts[at + 1] ?? '')
+  return fields
+}
+
+/** The JSON text of each item of an array. For an object, names and values alternate. */
+export function jsonItems(text: string): readonly string[] {
+  const parts: string[] = []
+  let depth = 0
+  let from = 1
+  for (let at = 1; at < text.length - 1; at++) {
+    const character = text[at]
+    if (character === '"') at = closingQuoteOf(text, at)
+    else if (character === '{' || character === '[') depth += 1
+    else if (character === '}' || character === ']') depth -= 1
+    else if (depth === 0 && (character === ',' || character === ':')) {
+      parts.push(text.slice(from, at).trim())
+      from = at + 1
+    }
+  }
+  const last = text.slice(from, -1).trim()
+  if (last !== '') parts.push(last)
+  return parts
+}
+
+/** The value of a JSON string. */
+export function jsonString(text: string): string {
+  return text.includes('\\') ? String(JSON.parse(text)) : text.slice(1, -1)
+}
+
+/** Also applies to PostgreSQL's array literals, which escape with a backslash too. */
+function closingQuoteOf(text: string, opening: number): number {
+  let at = opening + 1
+  while (at < text.length && text[at] !== '"') at += text[at] === '\\' ? 2 : 1
+  return at
 }

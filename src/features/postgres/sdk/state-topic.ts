@@ -1,15 +1,21 @@
 /**
- * The layout of a connector's state topic. Each entry is a JSON value. Those that change often have their own partitions,
- * so that they are found at the end, and so that an open transaction does not hide the status.
+ * The layout of a connector's state topic, and the reader of its consistent points. Each entry is a JSON value. Those
+ * that change often have their own partitions, so that they are found at the end, and so that an open transaction does
+ * not hide the status.
  */
 import { type ProducerRecord } from '../../../app/sdk/index.ts'
 import { connectorError } from './errors.ts'
-import { type TopicReader } from './topic-reader.ts'
+import { TopicReader, type ReadingClient } from './topic-reader.ts'
+import { present } from '../../../base/assert.ts'
+import { connectorTopic } from '../../../cluster/ownership/core/names.ts'
+import { type ConsistentPoint, type StoredLayouts, type StoredPoint } from '../core/consistent-point.ts'
 
 /** In partition order. */
 export const stateEntries = { sink: ['status'], source: ['status', 'position', 'capture'] } as const
 const partitions = { status: 0, position: 1, point: 1, capture: 2, layouts: 2 }
 type Entry = keyof typeof partitions
+
+
 
 export function partitionOfEntry(key: Entry): number {
   return partitions[key]
@@ -45,4 +51,48 @@ export function parseEntry(key: Entry, text: string): unknown {
       `the connector's ${key} has an unknown format. Use the version of Sluice that wrote it`,
     )
   return Reflect.get(Object(JSON.parse(text)), 'value') ?? undefined
+}
+
+/** Reads the newest consistent point of a source from its state topic. */
+export class PointReader {
+  readonly #reader: TopicReader
+  #end = 0
+  #layouts: StoredLayouts | undefined
+  #point: ConsistentPoint | undefined
+
+  constructor(client: ReadingClient, source: string, signal: AbortSignal) {
+    this.#reader = new TopicReader(client, connectorTopic(source, 'source'), signal)
+  }
+
+  /** Undefined until the source has written a point. It reads only what is new since the last call. */
+  async latest(): Promise<ConsistentPoint | undefined> {
+    const ends = await this.#reader.offsets('latest')
+    const end = ends[partitionOfEntry('point')] ?? 0
+    if (end === this.#end) return this.#point
+    const stored = (await readEntry(this.#reader, 'point', ends, this.#end)) as
+      | StoredPoint
+      | undefined
+    if (stored !== undefined) {
+      if (this.#layouts?.sequence !== stored.layoutsSequence)
+        this.#layouts = (await readEntry(
+          this.#reader,
+          'layouts',
+          await this.#reader.stableEnds(),
+        )) as StoredLayouts | undefined
+      // Newer layouts have committed with a newer point, which the next call finds.
+      if (this.#layouts?.sequence !== stored.layoutsSequence) return this.#point
+      const { format, tables } = this.#layouts
+      this.#point = {
+        sequence: stored.sequence,
+        lsn: stored.lsn,
+        format,
+        tables: tables.map((layout, at) => ({
+          ...layout,
+          ...present(stored.tables[at], 'the offsets of a table'),
+        })),
+      }
+    }
+    this.#end = end
+    return this.#point
+  }
 }

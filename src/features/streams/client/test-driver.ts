@@ -21,15 +21,16 @@ import { MemoryRows } from '../core/topology/stores/rows.ts'
 import { type StoreRow, type StoreSpec } from '../core/topology/stores/store.ts'
 import { Task, type TaskOptions } from '../core/topology/task.ts'
 import { DriverTime } from '../core/topology/time/driver-time.ts'
-import { TopologyError } from '../core/topology/topology-error.ts'
+import { TopologyError, OperatorError } from '../core/topology/topology-error.ts'
 import { type Topology } from '../core/topology/topology.ts'
 import { CallPool, checkRetryOptions } from './async/call-pool.ts'
-import { driverHost } from './async/driver-host.ts'
 import { dropCodes } from './tasks/error-handler.ts'
 import { TaskCalls } from './async/task-calls.ts'
 import { refuseGaps, type TimeGap } from '../core/topology/time/time-gaps.ts'
 import { TimePlan } from '../core/topology/time/time-plan.ts'
 import { windowExpiredError } from './queries/store-query.ts'
+import { type Clock } from '../../../ports/clock.ts'
+import { type CallHost } from './async/run-call.ts'
 
 /** The year 2100, so that a test can use any event time although its wall clock starts at 0. */
 const presentMs = 4_102_444_800_000
@@ -108,6 +109,11 @@ interface Queue {
     readonly stampMs: number
   }[]
 }
+
+
+/** An application repeats a call indefinitely after a transient error. Without delays, that would hang the test. */
+const repeatCountMax = 100
+
 
 /**
  * Runs a topology synchronously in a test, without a broker. Each topic has one partition.
@@ -490,4 +496,37 @@ function isRowOf(row: unknown, key: unknown, windowStartMs: number | undefined):
   if (windowStartMs === undefined) return text(row) === text(key)
   const window = row as { readonly key?: unknown; readonly startMs?: unknown } // a window store
   return window.startMs === windowStartMs && text(window.key) === text(key)
+}
+
+/** Time for the calls of `TopologyTestDriver`: retries do not wait, and time limits follow the driver's wall clock. */
+function driverHost(nowMs: () => number): CallHost & { readonly fireTimers: () => void } {
+  const timers = new Set<{ readonly atMs: number; readonly work: () => void }>()
+  let isFiring = false
+  const after: Clock['after'] = (delayMs, work) => {
+    // A function that has timed out gets no further time to clean up.
+    const timer = { atMs: nowMs() + (isFiring ? 0 : delayMs), work }
+    timers.add(timer)
+    return {
+      cancel: () => {
+        timers.delete(timer)
+      },
+    }
+  }
+  return {
+    cluster: {
+      ports: { clock: { nowMs, wallMs: nowMs, after } },
+      waits: { clusterReason: () => undefined },
+    },
+    backOff: async ({ operator, error, step, earlierCount }) => {
+      if (step.type === 'repeat' && earlierCount >= repeatCountMax)
+        throw new OperatorError(operator, 'process', error)
+      return Promise.resolve()
+    },
+    onAbandoned: () => undefined,
+    fireTimers: () => {
+      isFiring = true
+      for (const timer of timers) if (timer.atMs <= nowMs() && timers.delete(timer)) timer.work()
+      isFiring = false
+    },
+  }
 }

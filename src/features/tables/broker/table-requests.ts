@@ -1,31 +1,23 @@
 /** Handles the requests about tables on any broker. It reads the warehouse itself, and passes commands to the writer. */
 import { isUuid, type NodeId, topicId, type TopicId } from '../../../base/id.ts'
 import { type Apis } from '../../../protocol/core/api/apis.ts'
-import {
-  isRetriable,
-  type Outcome,
-  outcomeOf,
-  reject,
-  type Rejection,
-} from '../../../protocol/core/api/error-code.ts'
-import {
-  type TableApi,
-  type TableDescription,
-  type TableName,
-  type WriterStatus,
-} from '../core/api/tables.ts'
+import { isRetriable, type Outcome, outcomeOf, reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
+import { type TableApi, type TableDescription, type TableName, type WriterStatus } from '../core/api/tables.ts'
 import { storeMarkKey, unsetMarkCommand } from '../../tiered-storage/core/settings/store-marks.ts'
 import { rejectFilter } from '../core/rows/row-filter.ts'
 import { describeTable, tableNameOf } from '../core/table/description.ts'
 import { hasTable, topicsWithTables } from '../core/table/table-policy.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
-import { deleteTable } from './delete-table.ts'
 import { reasonOf, type TableDeps } from './table-deps.ts'
 import { type TableManager } from './table-manager.ts'
-import { missingTable, type StoredTable } from './table-store.ts'
+import { missingTable, type StoredTable, newTableUuid, type TableHead, type TableStore } from './table-store.ts'
 import { readEnds } from './topic-offsets.ts'
 import { type Warehouse } from './warehouse.ts'
+import { firstTimes } from '../core/table/commit-times.ts'
+import { pointerPath } from '../core/table/layout.ts'
+import { findGarbage } from '../core/table/maintenance.ts'
+import { emptyTable } from '../core/table/table-metadata.ts'
 
 type Handlers = {
   readonly [A in TableApi]: (
@@ -48,6 +40,17 @@ const reportTimeoutMs = 3000
 const configWaitMs = 1000
 /** Time reserved at each hop to send the caller an error before its deadline. */
 const responseMarginMs = 200
+
+
+interface Deletion {
+  readonly store: TableStore
+  readonly head: StoredTable | TableHead
+  readonly table: TableName
+  readonly deadlineAtMs: number
+}
+
+const removeConcurrency = 16
+
 
 export class TableRequests {
   readonly #deps: TableDeps
@@ -356,4 +359,63 @@ function notEnabled(name: string): Rejection {
     'RESOURCE_NOT_FOUND',
     `Topic ${name} does not write a table. Set sluice.iceberg.mode on the topic first.`,
   )
+}
+
+/**
+ * Deletes a table that has no writer. A commit first marks it as deleted, which fences any writer that remains and
+ * makes all files garbage. A deletion that was interrupted can be repeated. Returns false if there was nothing to
+ * delete. Rejects with `ObjectStoreFault`.
+ */
+async function deleteTable(
+  { ports, time, metadata }: TableDeps,
+  { store, head, table, deadlineAtMs }: Deletion,
+): Promise<Outcome<boolean>> {
+  const { name, topic, topicId } = table
+  const isTopicDeleted = name !== topic
+  const wasMarked = 'metadata' in head && head.metadata.isDeleted
+  const isEmpty = wasMarked
+    ? !isTopicDeleted && (await store.list()).length <= 2
+    : head.version === 0
+  if (isEmpty && (wasMarked || head.pointerTag === undefined)) return { ok: true, value: false }
+  const { version } = head
+  const identity = {
+    version: version + 1,
+    uuid: newTableUuid(ports.entropy),
+    location: store.location,
+    topicId,
+    topic,
+    epoch: metadata.current().topics.get(topicId)?.partitions[0]?.leaderEpoch ?? 0,
+    isDeleted: true,
+    ...firstTimes(version + 1, time.now()),
+  }
+  const mark = await store.commit(
+    head,
+    emptyTable(identity, {
+      mode: 'bytes',
+      key: 'bytes',
+      partitioning: 'none',
+      retentionMs: -1,
+    }),
+  )
+  if (mark === undefined)
+    return reject('THROTTLED', `Table ${name} was still being written. Try again.`)
+  const garbage = findGarbage(await store.list(), {
+    version: mark.version,
+    referenced: new Set([mark.path]),
+  })
+  const removed = await mapBounded(removeConcurrency, garbage, async (path) => {
+    if (ports.clock.nowMs() >= deadlineAtMs) return false
+    await store.remove(path)
+    return true
+  })
+  const leftCount = removed.filter((isRemoved) => !isRemoved).length
+  if (leftCount > 0)
+    return reject(
+      'REQUEST_TIMED_OUT',
+      `Table ${name} is deleted, but ${leftCount} of its files remain. Delete it again.`,
+    )
+  // While the topic exists the mark stays, because a delayed removal could hit the pointer of its next table.
+  if (isTopicDeleted) for (const path of [pointerPath, mark.path]) await store.remove(path)
+  ports.telemetry.log('info', 'table-altered', { topic, action: 'delete' })
+  return { ok: true, value: true }
 }

@@ -40,6 +40,8 @@ const url = 'sim://bucket'
 const usualMsMax = 10
 const slowMsMax = 3000
 
+
+
 export class SimObjectStore implements SimulatedPorts {
   /** The objects by key. Tests may modify the map to simulate outside access to the bucket. */
   readonly objects = new Map<string, Uint8Array>()
@@ -157,4 +159,28 @@ export class SimObjectStore implements SimulatedPorts {
 
 function versionOf(bytes: Uint8Array): string {
   return `${bytes.length}-${crc32c(bytes)}`
+}
+
+/**
+ * A read-only store with the contents that a bucket had at one moment, for restores and checkers. It responds at once.
+ */
+export function frozenStore(objects: ReadonlyMap<string, Uint8Array>): ObjectStore {
+  const readOnly = async (): Promise<never> => Promise.reject(new Error('a restore never writes'))
+  return {
+    url: 'sim://copy',
+    get: async (key) => {
+      const bytes = objects.get(key)
+      return Promise.resolve(bytes && { bytes, version: '' })
+    },
+    read: async (key, { position, length }) =>
+      Promise.resolve(objects.get(key)?.slice(position, position + length)),
+    list: async (prefix) => {
+      const keys = [...objects.keys()].filter((key) => key.startsWith(prefix))
+      const names = keys.map((key) => key.slice(prefix.length).replace(/\/.*/, '/'))
+      return Promise.resolve([...new Set(names)].toSorted())
+    },
+    put: readOnly,
+    swap: readOnly,
+    remove: readOnly,
+  }
 }

@@ -7,7 +7,7 @@ import { restoreCluster, targetStateOf } from '../restore/restore-cluster.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { type Ports } from '../../../ports/ports.ts'
 import { Bucket } from '../broker/tiered/bucket.ts'
-import { frozenStore } from '../sim/frozen-store.ts'
+import { frozenStore } from '../sim/sim-object-store.ts'
 import { type Client } from '../../../app/sdk/client.ts'
 import { invalidArgument } from '../../../testkit/cluster-plan.ts'
 

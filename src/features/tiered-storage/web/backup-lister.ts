@@ -10,8 +10,7 @@ import { describeUnreadable } from '../restore/choose-backups.ts'
 import { listSeries } from '../restore/point-reader.ts'
 import { type ObjectStore } from '../ports/object-store.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
-import { Bucket } from '../broker/tiered/bucket.ts'
-import { briefBudgetMs } from '../broker/tiered/store-retries.ts'
+import { Bucket, briefBudgetMs } from '../broker/tiered/bucket.ts'
 import {
   type BackupSummary,
   describeLoss,

@@ -1,6 +1,5 @@
 /** The table of a sink: checks it, creates and extends it, and writes records to it within the caller's transaction. */
 import { present } from '../../../../base/assert.ts'
-import { currentName } from '../../core/column-history.ts'
 import {
   columnDefinition,
   inferredTypeOf,
@@ -11,7 +10,7 @@ import {
   type RowWrite,
 } from '../../core/sink-statements.ts'
 import { cellOf } from '../../core/source-rows.ts'
-import { type Column, type Table } from '../../core/tables.ts'
+import { type Column, type Table, currentName, type CapturedTable } from '../../core/tables.ts'
 import { type Definition } from '../../core/target-ddl.ts'
 import { SluiceError } from '../../../../app/sdk/index.ts'
 import { Catalog, type DescribedTable } from '../catalog.ts'
@@ -26,13 +25,18 @@ import {
   type TableTraits,
 } from './table-traits.ts'
 import { checkPrecision, type ColumnRules, followColumns, shown } from './target-columns.ts'
-import { TopicSource } from './topic-source.ts'
+import { connectorTopic } from '../../../../cluster/ownership/core/names.ts'
+import { CaptureReader } from '../capture-reader.ts'
+import { partitionOfEntry } from '../state-topic.ts'
+import { TopicReader } from '../topic-reader.ts'
 
 /** PostgreSQL silently truncates a longer name. */
 const nameBytesMax = 63
 const systemColumns = ['tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid']
 /** PostgreSQL rejects the first, and the driver would replace the second. */
 const nulOrLoneSurrogate = /[\0\p{Surrogate}]/u
+
+
 
 export class TargetTable {
   /** Quoted for SQL, as is `sqlName`. */
@@ -288,4 +292,54 @@ function checkedName(name: string): string {
   throw misfit(
     `the field ${shown(name)} cannot be a column: a name has 1 to ${nameBytesMax} bytes of text, and is not that of a system column`,
   )
+}
+
+/** The source that writes the topic of a sink, if there is one, and its current definition of the table. */
+class TopicSource {
+  readonly #session: Pick<Session<unknown>, 'client' | 'signal'>
+  readonly #topic: string
+  #name: string | undefined
+  #table: CapturedTable | undefined
+  #captures: CaptureReader | undefined
+  #end: number | undefined
+  #hasRecords = false
+
+  constructor(session: Pick<Session<unknown>, 'client' | 'signal'>, topic: string) {
+    this.#session = session
+    this.#topic = topic
+  }
+
+  /** Undefined for the topic of another writer. */
+  get name(): string | undefined {
+    return this.#table === undefined ? undefined : this.#name
+  }
+
+  /** It outlasts the table's removal from the source. */
+  get table(): CapturedTable | undefined {
+    return this.#table
+  }
+
+  /** A source stores a definition before the records that need it, so call this after reading those. */
+  async refresh(hasRecords: boolean): Promise<void> {
+    const { client, signal } = this.#session
+    // Until the topic has a record, the sink may have started before its source.
+    if (!this.#hasRecords) this.#name ??= await this.#find()
+    this.#hasRecords ||= hasRecords
+    if (this.#name === undefined) return
+    const reader = new TopicReader(client, connectorTopic(this.#name, 'source'), signal)
+    const end = (await reader.offsets('latest', 'uncommitted'))[partitionOfEntry('capture')]
+    if (end === this.#end) return
+    const capture = await (this.#captures ??= new CaptureReader(reader)).read()
+    this.#table = capture?.tables.find(({ topic }) => topic === this.#topic) ?? this.#table
+    this.#end = end
+  }
+
+  async #find(): Promise<string | undefined> {
+    const { client, signal } = this.#session
+    const [source = '', ...rest] = this.#topic.split('.')
+    if (rest.length !== 2) return undefined
+    const state = connectorTopic(source, 'source')
+    const topics = await client.admin.listTopics({ signal })
+    return topics.some(({ name }) => name === state) ? source : undefined
+  }
 }

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { present, unreachable } from '../../../../base/assert.ts'
 import { ChangeBatcher, type Position } from '../../core/change-batcher.ts'
 import { ChangeEncoder, type ChangeRecord } from '../../core/change-records.ts'
-import { type Relation, type RowChange } from '../../core/pgoutput.ts'
+import { type Relation, type RowChange, formatLsn } from '../../core/pgoutput.ts'
 import {
   isAwaitingSnapshot,
   withoutSpans,
@@ -14,7 +14,7 @@ import {
   withRefill,
   withSnapshot,
 } from '../../core/snapshot-tasks.ts'
-import { type CapturedTable } from '../../core/tables.ts'
+import { type CapturedTable, keyFieldsOf } from '../../core/tables.ts'
 import { type Visibility } from '../../core/visibility.ts'
 import { SluiceError } from '../../../../app/sdk/index.ts'
 import { clock, pollIntervalMs } from '../connector.ts'
@@ -23,7 +23,6 @@ import { TopicReader } from '../topic-reader.ts'
 import { compareTables, type Depth } from './captured-tables.ts'
 import { type MessageReader, type MissedChange } from './change-selector.ts'
 import { type ChangeStream } from './change-stream.ts'
-import { writePoint } from './points.ts'
 import { Relations } from './relations.ts'
 import { Snapshots, waitLimitMsOf } from './snapshot.ts'
 import { type SourceLog } from './source-log.ts'
@@ -40,6 +39,8 @@ import {
 import { ToastValues } from './toast-values.ts'
 import { deletionsOf } from './topic-rows.ts'
 import { readVisibility, WalProgress } from './wal-progress.ts'
+import { type TableLayout, type TableProgress } from '../../core/consistent-point.ts'
+import { mapBounded } from '../../../../runtime/semaphore.ts'
 
 /** How often the position is stored while there are no records. */
 const storeIntervalMs = 1000
@@ -49,6 +50,10 @@ const pointIntervalMsMin = 200
 /** Comparing the catalog for a point takes at most this share of the time, unless that makes it rarer than each poll. */
 const comparisonShare = 0.05
 const maintenanceIntervalMs = 50
+
+
+const concurrencyMax = 16
+
 
 export class Follower implements AsyncDisposable {
   readonly #session: SourceSession
@@ -410,4 +415,44 @@ export class Follower implements AsyncDisposable {
     this.#isPointDue = true
     return []
   }
+}
+
+/**
+ * Writes a source's consistent points: the offsets at which its topics together are one state of the database. Call it
+ * between transactions, after a comparison of the catalog that has seen every streamed one. Returns whether a later
+ * point may differ without another record.
+ */
+async function writePoint(
+  log: SourceLog,
+  progress: WalProgress,
+  position: Position,
+): Promise<boolean> {
+  const listed = [...log.tables.values()].filter(({ problem }) => problem?.until !== 'listed')
+  const tables = await mapBounded(concurrencyMax, listed, async (table): Promise<TableProgress> => {
+    const { problem, tasks, topic } = table
+    if (problem !== undefined) return { endOffsets: [], pending: true, problem: problem.message }
+    const pending = tasks.length > 0 || position.lsn < progress.heldUntil(topic)
+    return { endOffsets: await log.endsOf(table), pending, problem: null }
+  })
+  const layouts = listed.map(layoutOf)
+  const hasSameLayouts = isDeepStrictEqual(layouts, log.layouts?.tables)
+  if (!hasSameLayouts || !isDeepStrictEqual(tables, log.point?.tables)) {
+    const sequence = (log.point?.sequence ?? 0) + 1
+    const { format } = present(log.capture, 'the capture')
+    const layoutsSequence = hasSameLayouts ? present(log.layouts, 'the layouts').sequence : sequence
+    await log.commit({
+      position,
+      point: { sequence, lsn: formatLsn(position.lsn), layoutsSequence, tables },
+      ...(!hasSameLayouts && { layouts: { sequence, format, tables: layouts } }),
+    })
+  }
+  return tables.some(({ pending, problem }) => pending && problem === null)
+}
+
+function layoutOf(table: CapturedTable): TableLayout {
+  const { id, schema, name, sqlName, columns, key, topic, topicId, generation, startOffsets } =
+    table
+  const { partitions = [] } = table
+  const definition = { id, schema, name, sqlName, columns, key, partitions }
+  return { ...definition, topic, topicId, keyFields: keyFieldsOf(table), generation, startOffsets }
 }

@@ -1,11 +1,10 @@
 /** Keeps the relations that the stream has described, and the encoder of each. A relation has the columns of its time. */
 import { isDeepStrictEqual } from 'node:util'
 import { ChangeEncoder, type EncodedColumn } from '../../core/change-records.ts'
-import { currentName } from '../../core/column-history.ts'
 import { type LabelCheck, labelCheckOf } from '../../core/enum-labels.ts'
 import { type Relation, type RowChange } from '../../core/pgoutput.ts'
 import { isKnownRelation } from '../../core/table-evolution.ts'
-import { type CapturedTable } from '../../core/tables.ts'
+import { type CapturedTable, currentName } from '../../core/tables.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
 

@@ -1,16 +1,23 @@
-/** Carries out one snapshot task as a series of steps, each of which commits with the progress that it makes. */
+/**
+ * Carries out one snapshot task as a series of steps, each of which commits with the progress that it makes. It reads a
+ * table by ranges of pages. A row that does not change keeps its page, so the ranges need no common snapshot, no index
+ * and no order of keys. Each statement is short, so it delays neither DDL nor vacuum.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { ChangeEncoder, type ChangeRecord, type Origin } from '../../core/change-records.ts'
 import { type Lsn } from '../../core/pgoutput.ts'
 import { evolve } from '../../core/table-evolution.ts'
-import { type CapturedTable, type SnapshotTask } from '../../core/tables.ts'
+import { type CapturedTable, type SnapshotTask, type Table } from '../../core/tables.ts'
 import { type Database } from '../database.ts'
-import { readerOf } from './copy-stream.ts'
+import { readerOf, CopyStream } from './copy-stream.ts'
 import { type SourceSession } from './source-session.ts'
-import { describeLeaf, type Leaf, pagesPerRange, scanRange } from './table-scan.ts'
 import { deletionsOf } from './topic-rows.ts'
 import { type WalProgress } from './wal-progress.ts'
 import { type WrittenKeys, WrittenMultiset } from './written-rows.ts'
+import { present } from '../../../../base/assert.ts'
+import { rowFilterOf } from '../../core/selection.ts'
+import { quoteName } from '../../core/sink-statements.ts'
+import { withoutRowValues } from './row-filter.ts'
 
 export interface Step {
   /** The step may commit once the stream has reached this LSN. */
@@ -37,6 +44,18 @@ export interface TaskContext {
 }
 
 const stepBytesMax = 4_194_304
+
+
+/** 4 MiB with the default page size. */
+const pagesPerRange = 512
+
+/** A relation that holds rows. */
+interface Leaf {
+  readonly pageCount: number
+  /** Its rows, as SQL from `FROM` to the end of a `WHERE` clause. */
+  readonly source: string
+}
+
 
 /** Returns false if the table was altered, so that the task must start again with its new definition. */
 export async function* stepsOf(context: TaskContext): AsyncGenerator<Step, boolean> {
@@ -111,5 +130,59 @@ export async function isAltered({ session, table }: TaskContext): Promise<boolea
   return (
     now === undefined ||
     !isDeepStrictEqual(evolve(table, now.table, { ends: [], verified: [] }).table, table)
+  )
+}
+
+async function describeLeaf(connection: Database, table: Table, id: number): Promise<Leaf> {
+  const [row] = await connection.query<{
+    readonly name: string
+    readonly pageCount: number
+    readonly isReadable: boolean | null
+    readonly bound: string | null
+  }>(
+    `SELECT id::regclass::text AS name, coalesce(pg_relation_size(id) / current_setting('block_size')::int, 0)::float8 AS "pageCount",
+      has_table_privilege(id, 'SELECT') AND NOT row_security_active(id) AS "isReadable",
+      pg_get_partition_constraintdef(id) AS bound FROM (VALUES (${id}::oid)) given (id)`,
+  )
+  const { name, pageCount, isReadable, bound } = present(row, 'a relation')
+  const filter = rowFilterOf(table)
+  // A privilege on a partitioned table does not extend to its partitions. The bound lets PostgreSQL skip the others.
+  const source =
+    isReadable === true || id === table.id
+      ? `FROM ONLY ${name} AS ${quoteName(table.name)} WHERE ${filter}`
+      : `FROM ${table.sqlName} WHERE tableoid = ${id} AND ${bound ?? 'true'} AND ${filter}`
+  return { pageCount, source }
+}
+
+/** Yields the `CopyData` of a range as it arrives, and at least once. */
+async function* scanRange(
+  connection: Database,
+  table: Table,
+  { source }: Leaf,
+  page: number,
+): AsyncGenerator<Buffer> {
+  const names = table.columns.map(({ name }) => quoteName(name))
+  const stream = CopyStream.open(
+    connection,
+    `COPY (SELECT ${names.join()} ${source} AND ctid >= '(${page},0)' AND ctid < '(${page + pagesPerRange},0)') TO STDOUT`,
+  )
+  const take = async (): Promise<Buffer | undefined> =>
+    stream.takeBytes().catch((error: unknown) => {
+      throw withoutRowValues(table, error)
+    })
+  let bytes: Buffer | undefined = (await take()) ?? Buffer.alloc(0)
+  for (; bytes !== undefined; bytes = await take()) yield Buffer.from(bytes)
+}
+
+/** The open transactions that have written to these relations, or hold them exclusively. */
+export async function writersOf(
+  database: Database,
+  ids: readonly number[],
+): Promise<readonly { readonly id: string; readonly pid: number | null }[]> {
+  return database.query(
+    `SELECT DISTINCT virtualtransaction AS id, pid FROM pg_locks
+    WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND relation = ANY($1) AND granted
+      AND mode IN ('RowExclusiveLock', 'AccessExclusiveLock')`,
+    [ids],
   )
 }

@@ -3,29 +3,27 @@ import { present } from '../../../../base/assert.ts'
 import { connectorTopic } from '../../../../cluster/ownership/core/names.ts'
 import { SluiceError } from '../../../../app/sdk/index.ts'
 import { Catalog } from '../catalog.ts'
-import { type Session } from '../connector.ts'
+import { type Session, clock } from '../connector.ts'
 import { connectorError, resnapshotError, sqlStateOf } from '../errors.ts'
 import { type PostgresSourceOptions } from '../options.ts'
 import { compareTables, describeListed } from './captured-tables.ts'
 import { ChangeStream } from './change-stream.ts'
 import { Follower } from './follower.ts'
-import { proveHistory } from './history.ts'
 import { publishGeneratedColumns } from './publication.ts'
-import {
-  checkServer,
-  checkSlot,
-  createSlot,
-  databaseIdOf,
-  findSlot,
-  isSnapshotRequested,
-  slotNameOf,
-  walEndOf,
-} from './slot.ts'
+import { checkServer, checkSlot, createSlot, databaseIdOf, findSlot, isSnapshotRequested, slotNameOf, walEndOf, openReplication, otherHistoryError, releaseSlot, startStatementOf } from './slot.ts'
 import { waitLimitMsOf } from './snapshot.ts'
 import { SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
 import { checkTables } from './table-checks.ts'
 import { TableSelection } from './table-selection.ts'
+import { isProvenBy, type Proof, provenPartOf } from '../../core/history.ts'
+import { parseLsn, standbyStatus } from '../../core/pgoutput.ts'
+import { CopyStream } from './copy-stream.ts'
+
+
+const keepaliveIntervalMs = 1000
+const silenceMsMax = 120_000
+
 
 export async function runSource(base: Session<PostgresSourceOptions>): Promise<void> {
   const session = sourceSessionOf(base)
@@ -152,4 +150,42 @@ async function explained(session: SourceSession, log: SourceLog, error: unknown)
         `the publication ${session.slot} was changed or dropped: ${problem}`,
       )
     : error
+}
+
+/**
+ * Has the server deliver the transaction that a source's position names, before the source continues from that
+ * position. Throws unless the slot has every change after the stored position, in the same history.
+ */
+async function proveHistory(session: SourceSession, log: SourceLog): Promise<void> {
+  const { position } = log
+  if (position === undefined) return
+  await releaseSlot(session.database, session.slot)
+  await checkSlot(session, position)
+  const { proof } = position
+  if (proof?.transaction !== undefined && !(await isDelivered(session, proof)))
+    throw await otherHistoryError(session, position)
+  const proven = provenPartOf(position)
+  if (proven.lsn < position.lsn) await log.commit({ position: proven })
+}
+
+async function isDelivered(session: SourceSession, proof: Proof): Promise<boolean> {
+  const replication = await openReplication(session)
+  const stream = CopyStream.open(replication, startStatementOf(session, parseLsn(proof.lsn)))
+  const timer = setInterval(() => {
+    // The LSN 0 confirms nothing.
+    replication.sendCopyData(standbyStatus(0n, Date.now()))
+  }, keepaliveIntervalMs)
+  try {
+    let isProven: boolean | undefined
+    while (isProven === undefined) {
+      const reader = await stream.take({ timeout: { clock, ms: silenceMsMax } })
+      if (reader === undefined)
+        throw new SluiceError('DATABASE_UNAVAILABLE', 'PostgreSQL has stopped sending changes')
+      while (isProven === undefined && reader.next()) isProven = isProvenBy(proof, reader.message())
+    }
+    return isProven
+  } finally {
+    clearInterval(timer)
+    await replication.close()
+  }
 }

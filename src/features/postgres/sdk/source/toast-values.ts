@@ -3,17 +3,18 @@
  * first of these that has them as of the update: an earlier record of the batch, the table, and the topic.
  */
 import { ChangeEncoder, type ChangeRecord, type Incomplete } from '../../core/change-records.ts'
-import { currentFields, currentName } from '../../core/column-history.ts'
-import { jsonFields } from '../../core/json-parts.ts'
+import { jsonFields } from '../../core/values.ts'
 import { rowFilterOf } from '../../core/selection.ts'
 import { quoteName, relationOf } from '../../core/sink-statements.ts'
-import { type CapturedTable } from '../../core/tables.ts'
+import { type CapturedTable, currentFields, currentName } from '../../core/tables.ts'
 import { isTransient } from '../connector.ts'
 import { sqlStateOf } from '../errors.ts'
 import { CopyStream } from './copy-stream.ts'
 import { type SourceSession } from './source-session.ts'
-import { TopicIndex } from './topic-index.ts'
 import { type WalProgress } from './wal-progress.ts'
+import { partitionOfKey } from '../../../../app/sdk/index.ts'
+import { type RawRecord, stringOf, TopicReader } from '../topic-reader.ts'
+import { DiskMap } from './disk-map.ts'
 
 /** A row as the table has it now. */
 interface CurrentRow {
@@ -31,6 +32,11 @@ export interface Completion {
   /** The topics of the tables that now lack an update, and so need a snapshot. */
   readonly staleTopics: readonly string[]
 }
+
+
+/** Reading on to the next wanted offset is cheaper than another request, up to this distance. */
+const gapMax = 16
+
 
 export class ToastValues implements Disposable {
   readonly #session: SourceSession
@@ -245,4 +251,89 @@ function completeIfCurrent(
     ([name, json]) => (fieldOf(name) ?? json) === json,
   )
   return agrees ? complete(fieldOf) : undefined
+}
+
+/**
+ * Finds the last record of a key in a topic. It reads ever longer tails, and remembers the offset of each key that it
+ * passes, so that it reads a record at most once for all lookups together.
+ */
+class TopicIndex implements Disposable {
+  readonly #session: SourceSession
+  /** One more than the offset, by topic ID and key. */
+  readonly #offsets = new DiskMap()
+  /** The indexed offsets, by topic ID and partition. */
+  readonly #ranges = new Map<string, { from: number; to: number }>()
+
+  constructor(session: SourceSession) {
+    this.#session = session
+  }
+
+  /** Returns the last value of each key that has one at or after `starts`. No commit may be in progress. */
+  async lastValues(
+    table: CapturedTable,
+    keys: readonly string[],
+    starts: readonly number[],
+  ): Promise<ReadonlyMap<string, string | undefined>> {
+    const values = new Map<string, string | undefined>()
+    if (keys.length === 0) return values
+    const reader = new TopicReader(this.#session.client, table.topic, this.#session.signal)
+    const ends = await reader.stableEnds()
+    const partitions = Map.groupBy(keys, (key) =>
+      partitionOfKey(Buffer.from(key), table.partitionCount),
+    )
+    for (const [partition, own] of partitions) {
+      const limits = { from: starts[partition] ?? 0, to: ends[partition] ?? 0 }
+      const offsets = await this.#offsetsOf(reader, { ...table, partition, ...limits }, own)
+      const wanted = new Set(offsets)
+      const take = ({ key, value, offset }: RawRecord): void => {
+        if (wanted.has(offset)) values.set(stringOf(key) ?? '', stringOf(value))
+      }
+      let from: number | undefined
+      for (const [at, offset] of offsets.entries()) {
+        from ??= offset
+        if ((offsets[at + 1] ?? Infinity) - offset <= gapMax) continue
+        await reader.visit(partition, { from, to: offset + 1 }, take)
+        from = undefined
+      }
+    }
+    return values
+  }
+
+  [Symbol.dispose](): void {
+    this.#offsets.clear()
+  }
+
+  /** In ascending order. */
+  async #offsetsOf(
+    reader: TopicReader,
+    {
+      topicId,
+      partition,
+      from,
+      to,
+    }: { topicId: string; partition: number; from: number; to: number },
+    keys: readonly string[],
+  ): Promise<readonly number[]> {
+    const index = ({ key, offset }: RawRecord): void => {
+      const name = topicId + (stringOf(key) ?? '')
+      if (this.#offsets.get(name) <= offset) this.#offsets.set(name, offset + 1)
+    }
+    const known = this.#ranges.get(`${topicId} ${partition}`)
+    // After a long pause, catching up would read more than starting over.
+    const range =
+      known === undefined || to - known.to > known.to - known.from ? { from: to, to } : known
+    this.#ranges.set(`${topicId} ${partition}`, range)
+    await reader.visit(partition, { from: range.to, to }, index)
+    range.to = to
+    const found = (): number[] =>
+      keys
+        .map((key) => this.#offsets.get(topicId + key) - 1)
+        .filter((offset) => offset >= Math.max(from, range.from))
+    while (range.from > from && found().length < keys.length) {
+      const earlier = Math.max(from, range.from - Math.max(gapMax, range.to - range.from))
+      await reader.visit(partition, { from: earlier, to: range.from }, index)
+      range.from = earlier
+    }
+    return found().toSorted((one, other) => one - other)
+  }
 }

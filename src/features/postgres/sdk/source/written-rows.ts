@@ -8,9 +8,8 @@ import {
   type ChangeRecord,
   type Origin,
 } from '../../core/change-records.ts'
-import { currentFields } from '../../core/column-history.ts'
-import { jsonFields } from '../../core/json-parts.ts'
-import { type CapturedTable, type SnapshotTask } from '../../core/tables.ts'
+import { jsonFields } from '../../core/values.ts'
+import { type CapturedTable, type SnapshotTask, currentFields } from '../../core/tables.ts'
 import { stringOf, TopicReader } from '../topic-reader.ts'
 import { DiskMap } from './disk-map.ts'
 import { type SourceSession } from './source-session.ts'

@@ -39,11 +39,10 @@ import { StorageFault } from '../../../../ports/fault.ts'
 import { type LeaderLog } from '../../../../log/state-machine/leader-log.ts'
 import { type Change } from './changes.ts'
 import { deliver, type DeliveryResult } from './deliver.ts'
-import { OverlapChecks } from './overlap-checks.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { SchemaIds } from './schema-ids.ts'
-import { UniqueChecks } from './unique-checks.ts'
+import { UniqueChecks, OverlapChecks } from './unique-checks.ts'
 
 export interface DispatcherOptions {
   readonly deps: ScheduleDeps

@@ -18,26 +18,20 @@ import {
   type ListScheduledRequest,
   type ListScheduledResponse,
 } from '../../core/api/scheduled.ts'
-import {
-  type ChangeScheduleRequest,
-  type ChangeScheduleResponse,
-  type ListSchedulesRequest,
-  type ListSchedulesResponse,
-} from '../../core/api/schedules.ts'
-import { type SchedulesState } from '../../core/health/schedule-health.ts'
+import { type ChangeScheduleRequest, type ChangeScheduleResponse, type ListSchedulesRequest, type ListSchedulesResponse, unregisteredSchemaId } from '../../core/api/schedules.ts'
+import { type SchedulesState } from '../../core/health/queue-health.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { decodeEntry, type Sender } from '../../core/schedule/entry.ts'
 import { OccurrenceQuotas } from '../../core/schedule/occurrence-quotas.ts'
-import { validateScheduleChange } from '../../core/schedule/schedule-change.ts'
-import { AcceptedWallClock, ScheduleClock, dueUpTo } from '../../core/schedule/schedule-clock.ts'
+import { validateScheduleChange, decideScheduleChange } from '../../core/schedule/schedule-change.ts'
+import { AcceptedWallClock, ScheduleClock, dueUpTo, type ClockReading } from '../../core/schedule/schedule-clock.ts'
 import { problemOf } from '../../core/schedule/schedule-state.ts'
-import { type Lane } from '../../core/schedule/schedule.ts'
+import { type Lane, Schedule } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
 import { type Metric, metric } from '../../../../ports/telemetry.ts'
 import { type DiskHang, tryUnlessHung } from '../../../../runtime/disk-hang.ts'
 import { entryChange, noChange, scheduleChange, windowRelease } from './changes.ts'
 import { notLeader, type Dispatcher, type OccurrenceHooks } from './dispatcher.ts'
-import { decideDryRun } from './dry-run.ts'
 import {
   countsOf,
   describeEntries,
@@ -50,6 +44,7 @@ import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedu
 import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
 import { SchemaIds } from './schema-ids.ts'
 import { momentOf } from '../../../../runtime/skipped-time.ts'
+import { Round, type NameIndex } from '../../core/schedule/round.ts'
 
 /**
  * Producers wait while the index lags the log by more than this many records, because rounds are replayed after that
@@ -63,6 +58,16 @@ interface LedSchedule {
   readonly schedule: string
   readonly problem: string | undefined
 }
+
+
+interface DryRunState {
+  readonly deps: ScheduleDeps
+  readonly schemaIds: SchemaIds
+  readonly now: ClockReading
+  /** Undefined if `__scheduled` does not exist. */
+  readonly index: (NameIndex & { readonly schedule: Schedule }) | undefined
+}
+
 
 export class ScheduledRecordManager {
   readonly #deps: ScheduleDeps
@@ -409,4 +414,22 @@ async function readIndex<T>(read: () => T | Promise<T>): Promise<Outcome<T>> {
     if (!(cause instanceof StorageFault || cause instanceof MalformedBytesError)) throw cause
     return reject('NOT_READY', `the index of ${scheduledTopic} cannot be read: ${cause.message}`)
   }
+}
+
+/**
+ * Decides a change of a schedule with `validateOnly`. It uses a separate round that is never appended, so it writes
+ * nothing, and works before `__scheduled` exists. Throws `StorageFault`.
+ */
+function decideDryRun(
+  { deps, schemaIds, now, index }: DryRunState,
+  request: ChangeScheduleRequest,
+  caller: Sender,
+): Outcome<ChangeScheduleResponse> {
+  const validator = newEntryValidator(deps, (subject) => {
+    const ids = schemaIds.of(subject)
+    return ids && new Set([...ids, unregisteredSchemaId])
+  })
+  const names = index ?? { idOf: () => undefined, read: () => undefined }
+  const round = new Round(index?.schedule ?? new Schedule(), validator, now, names)
+  return decideScheduleChange(round, request, caller, () => 0)
 }

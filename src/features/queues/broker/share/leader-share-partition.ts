@@ -32,8 +32,11 @@ import { Notifier } from '../../../../runtime/notifier.ts'
 import { momentOf, longTermOf } from '../../../../runtime/skipped-time.ts'
 import { type WheelEntry } from '../../../../runtime/timer-wheel.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
-import { queueHashOf } from './queue-hash.ts'
 import { ShareReader } from './share-reader.ts'
+import { utf8 } from '../../../../base/bytes.ts'
+import { crc32c } from '../../../../base/crc32c.ts'
+import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
+import { priorityParentOf } from '../../../../cluster/ownership/core/names.ts'
 
 /** A claimed state and its context. */
 export interface ClaimedShare {
@@ -64,6 +67,11 @@ const memberCountMax = 10_000
 export const readRetryMs = 50
 /** Discarding single records far ahead splits ranges, and every save writes all of them. */
 const discardRangeCountMax = 150_000
+
+
+/** The queues that have levels, keyed by an image's topic names. */
+const cache = new WeakMap<object, ReadonlySet<string>>()
+
 
 export class LeaderSharePartition {
   /** Notified when more records may be available, and when the claim ends. */
@@ -463,4 +471,17 @@ function orderOf(config: GroupConfig): OrderSettings | undefined {
   return concurrency === 0
     ? undefined
     : { concurrency, lookaheadCount: config['sluice.share.key.lookahead'] }
+}
+
+/**
+ * A number that all priority levels of a queue share, and that is stored in key locks. Undefined for a queue without
+ * levels. The topic names are scanned once per change.
+ */
+function queueHashOf({ topicIds }: MetadataImage, topic: string): number | undefined {
+  const queues =
+    cache.get(topicIds) ??
+    new Set([...topicIds.entries()].flatMap(([name]) => priorityParentOf(name) ?? []))
+  cache.set(topicIds, queues)
+  const queue = priorityParentOf(topic) ?? topic
+  return queues.has(queue) ? crc32c(utf8(queue)) : undefined
 }

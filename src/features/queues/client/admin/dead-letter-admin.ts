@@ -7,12 +7,7 @@ import { type ScheduledEntry, scheduleIdOf } from '../../core/api/scheduled.ts'
 import { producerDefaults } from '../../../../config/client-defaults.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { type DeadLetterSelector, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
-import { readOriginal } from './dead-letter-original.ts'
-import {
-  type DeadLetterAction,
-  DeadLetterTopic,
-  type StoredDeadLetter,
-} from './dead-letter-topic.ts'
+import { type DeadLetterAction, DeadLetterTopic, type StoredDeadLetter, readOriginal } from './dead-letter-topic.ts'
 import {
   isAuthorizationError,
   withMissingPermissions,

@@ -9,10 +9,7 @@ import {
   settledTopic,
   settledTopicConfigs,
 } from '../../../../cluster/ownership/core/names.ts'
-import {
-  type ParsedDeadLetter,
-  readDeadLetter,
-} from '../../../../protocol/core/record/dead-letter-headers.ts'
+import { type ParsedDeadLetter, readDeadLetter, contentChecksum } from '../../../../protocol/core/record/dead-letter-headers.ts'
 import {
   decodeHandledRanges,
   encodeHandledRanges,
@@ -27,6 +24,9 @@ import { isAuthorizationError, type UsedResources } from '../../../../client/clu
 import { type Producer } from '../../../../client/producer/producer.ts'
 import { readOrigins } from '../../../../client/admin/ownership-facts.ts'
 import { readTopic, type TopicReadDeps } from './read-topic.ts'
+import { consumerDefaults } from '../../../../config/client-defaults.ts'
+import { withDeadline } from '../../../../client/cluster/deadline.ts'
+import { Consumer } from '../../../../client/consumer/consumer.ts'
 
 /** A record of a dead-letter topic, with its parsed headers. */
 export interface StoredDeadLetter extends ParsedDeadLetter {
@@ -34,6 +34,8 @@ export interface StoredDeadLetter extends ParsedDeadLetter {
 }
 
 export type DeadLetterAction = 'list' | 'retry' | 'cancel'
+
+
 
 export class DeadLetterTopic {
   readonly #deps: TopicReadDeps
@@ -187,4 +189,47 @@ function parseHandledRanges({ topic, offset, value }: StoredDeadLetter['record']
   if (handled !== undefined) return handled
   const message = `${topic} is reserved for tracking handled dead-letter records, but has an unrelated record at offset ${offset}: use another name for that topic`
   throw new SluiceError('DESERIALIZATION_FAILED', message)
+}
+
+/**
+ * Reads the original of a dead-letter record that was too large to be stored with its content. Returns undefined if the
+ * original is gone or the caller may not read it. After a topic is recreated, another record may have its offset, so a
+ * dead-letter record without a checksum has no known original.
+ */
+export async function readOriginal(
+  deps: TopicReadDeps,
+  stored: StoredDeadLetter,
+): Promise<StoredDeadLetter['record'] | undefined> {
+  const record = stored.checksum === undefined ? undefined : await readRecordAt(deps, stored)
+  return record && contentChecksum(record.raw()) === stored.checksum ? record : undefined
+}
+
+/** Returns undefined if the record is gone or the caller may not read it. */
+export async function readRecordAt(
+  { cluster, deadline }: TopicReadDeps,
+  { topic, partition, offset }: Pick<StoredDeadLetter, 'topic' | 'partition' | 'offset'>,
+): Promise<StoredDeadLetter['record'] | undefined> {
+  if (!Number.isSafeInteger(offset) || offset < 0) return undefined
+  const options = { ...consumerDefaults, isolation: 'uncommitted' } as const
+  const consumer = new Consumer(cluster, options, 'inspect')
+  try {
+    const described = await existingTopic(cluster, topic, deadline())
+    if (described?.partitions[partition] === undefined) return undefined
+    const records = consumer.subscribe(topic, {
+      partitions: [partition],
+      from: offset,
+      until: 'end',
+    })
+    const { clock } = cluster.ports
+    const ending = { clock, what: `reading ${topic}`, outcome: 'refused' } as const
+    const next = await withDeadline(records.next(), deadline(), ending)
+    if (next.done === true || next.value.offset !== offset) return undefined
+    return next.value
+  } catch (cause) {
+    const isGone = cause instanceof SluiceError && cause.code === 'OFFSET_OUT_OF_RANGE'
+    if (isGone || isAuthorizationError(cause)) return undefined
+    throw cause
+  } finally {
+    await consumer.close()
+  }
 }

@@ -1,11 +1,7 @@
 /** Reads and changes the limits of a queue, which are configs of its share group. */
 import { commandLine } from '../../../../base/command-line.ts'
 import { type ConfigResource } from '../../../../protocol/core/api/cluster-admin.ts'
-import {
-  type QueueLimits,
-  queueLimitSettings,
-  queueLimitsOf,
-} from '../../core/settings/queue-limits.ts'
+import { type QueueLimits, queueLimitSettings, queueLimitsOf, type queueDefinitionKey } from '../../core/settings/queue-limits.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
@@ -16,7 +12,6 @@ import { SluiceError } from '../../../../client/errors.ts'
 import { checkCount, rejectOption } from '../../../../client/handler/options.ts'
 import { checkFields } from '../../../../client/option-checks.ts'
 import { configChanges } from '../../../../client/admin/admin-types.ts'
-import { type queueDefinitionKey } from '../../core/settings/queue-definition.ts'
 
 /** The argument of `queues.setLimits`. An absent limit stays as it is, and `null` removes it. */
 export interface QueueLimitChanges {

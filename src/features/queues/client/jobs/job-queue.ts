@@ -10,37 +10,15 @@ import { rejectOption } from '../../../../client/handler/options.ts'
 import { checkIsObject, checkNames, checkSelector } from '../../../../client/option-checks.ts'
 import { type Producer } from '../../../../client/producer/producer.ts'
 import { type TransactionWriter } from '../../../../client/producer/transaction.ts'
-import {
-  type CallOptions,
-  type ProducerRecord,
-  type SendResult,
-} from '../../../../client/records.ts'
+import { type CallOptions, type ProducerRecord, type SendResult } from '../../../../client/records.ts'
 import { type TopicHandle } from '../../../../client/topic-handle.ts'
-import {
-  type CancelledJob,
-  type JobCountOptions,
-  type JobCounts,
-  type JobListOptions,
-  type JobOptions,
-  type JobState,
-  type RetriedJob,
-} from '../admin/job-types.ts'
+import { type CancelledJob, type JobCountOptions, type JobCounts, type JobListOptions, type JobOptions, type JobState, type RetriedJob } from '../admin/job-types.ts'
 import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin.ts'
 import { type QueueOptions, type ResultContext } from '../worker/queue-options.ts'
 import { workerVersion } from '../worker/newer-jobs.ts'
 import { allowsLinger, type Queue } from '../worker/queue.ts'
-import { AddedJob } from './added-job.ts'
 import { JobCodec } from './job-codec.ts'
-import {
-  type AddJobOptions,
-  type JobDetails,
-  type JobQueueOptions,
-  type JobSchedule,
-  type JobWorker,
-  type RetryOptions,
-  type RunningJob,
-  type WorkOptions,
-} from './job-queue-types.ts'
+import { type AddJobOptions, type JobDetails, type JobQueueOptions, type JobSchedule, type JobWorker, type RetryOptions, type RunningJob, type WorkOptions } from './job-queue-types.ts'
 import { type DeclaredQueue, type QueueDeclarer } from './queue-declarer.ts'
 import { runOptionsOf } from './queue-definition.ts'
 
@@ -72,6 +50,18 @@ const workHints = Object.fromEntries(
 /** `addMany` has this many jobs in flight, so that a long list does not fill the producer's buffer. */
 const addConcurrency = 1000
 const lookupConcurrency = 8
+
+
+interface JobCalls<R> {
+  readonly get: (
+    id: string,
+    options?: CallOptions,
+  ) => Promise<{ readonly state: JobState } | undefined>
+  readonly result: (id: string, options?: CallOptions) => Promise<R>
+  readonly cancel: (id: string, options?: CallOptions) => Promise<CancelledJob>
+  readonly retry: (id: string, options?: RetryOptions) => Promise<RetriedJob>
+}
+
 
 /**
  * A job queue with values of type `T` and results of type `R`, both stored as JSON. Each job runs at least once, on one
@@ -426,5 +416,40 @@ function deferredWorker<Q>(created: Promise<Q>, start: (queue: Q) => JobWorker):
     },
     close,
     [Symbol.asyncDispose]: close,
+  }
+}
+
+/** A job that the cluster has stored. As JSON it is `{ id, isDuplicate }`. */
+export class AddedJob<R = unknown> {
+  /** An opaque string that identifies the job in every call, command and console page. */
+  readonly id: string
+  /** Whether the job was discarded in favor of an earlier one, whose ID it then has. Always false in a transaction. */
+  readonly isDuplicate: boolean
+  readonly #queue: JobCalls<R>
+
+  constructor(queue: JobCalls<R>, { id, scheduleId, isDuplicate = false }: SendResult) {
+    this.id = scheduleId ?? id
+    this.isDuplicate = isDuplicate
+    this.#queue = queue
+  }
+
+  /** Returns the job's current state, or undefined once its status is no longer kept. */
+  async state(options?: CallOptions): Promise<JobState | undefined> {
+    return (await this.#queue.get(this.id, options))?.state
+  }
+
+  /** Calls the queue's `result` with this job's ID. */
+  async result(options?: CallOptions): Promise<R> {
+    return this.#queue.result(this.id, options)
+  }
+
+  /** Calls the queue's `cancel` with this job's ID. */
+  async cancel(options?: CallOptions): Promise<CancelledJob> {
+    return this.#queue.cancel(this.id, options)
+  }
+
+  /** Calls the queue's `retry` with this job's ID. */
+  async retry(options?: RetryOptions): Promise<RetriedJob> {
+    return this.#queue.retry(this.id, options)
   }
 }

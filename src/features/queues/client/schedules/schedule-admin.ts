@@ -7,14 +7,7 @@ import { partitionIndex, type NodeId } from '../../../../base/id.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { nameProblem } from '../../core/api/scheduled.ts'
-import {
-  timingIn,
-  timingNames,
-  timingProblem,
-  type ChangeScheduleRequest,
-  type ChangeScheduleResponse,
-  type ScheduleDescription,
-} from '../../core/api/schedules.ts'
+import { timingIn, timingNames, timingProblem, type ChangeScheduleRequest, type ChangeScheduleResponse, type ScheduleDescription, unregisteredSchemaId, type ScheduleDefinition } from '../../core/api/schedules.ts'
 import { partitionOfName } from '../../core/schedule/scheduled-partition.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { remainingMs, type Deadline } from '../../../../client/cluster/deadline.ts'
@@ -23,22 +16,15 @@ import { requestLeaders, retryUntilDone } from '../../../../client/cluster/reque
 import { awaitTopic } from '../../../../client/cluster/topic-lookup.ts'
 import { SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
 import { checkIsObject, checkNames, checkSelector } from '../../../../client/option-checks.ts'
-import {
-  type CallOptions,
-  type HeadersInput,
-  type NotInferred,
-} from '../../../../client/records.ts'
+import { type CallOptions, type HeadersInput, type NotInferred, type ProducerRecord } from '../../../../client/records.ts'
 import { allowsNewGroup, requireShareGroup } from '../admin/require-share-group.ts'
-import {
-  handleOf,
-  nameOf,
-  type NamedTopic,
-  type TopicHandle,
-} from '../../../../client/topic-handle.ts'
-import { scheduleRecordOf } from './schedule-record.ts'
+import { handleOf, nameOf, type NamedTopic, type TopicHandle } from '../../../../client/topic-handle.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
-import { cronAmbiguity } from '../../core/schedule/cron-dialects.ts'
-import { timeZoneAmbiguity } from '../../core/schedule/time-zones.ts'
+import { timeZoneAmbiguity, cronAmbiguity } from '../../core/schedule/timing.ts'
+import { type Serde } from '../../../../base/serde.ts'
+import { subjectOf } from '../../../../protocol/core/record/schema-id.ts'
+import { encodeRecord, withOrderedKey } from '../../../../client/producer/encode-record.ts'
+import { bindingOf, boundSerde, noId, type SchemaBinding } from '../../../../client/schema-binding.ts'
 
 /** When a schedule produces a record, and which. Exactly one of `cron` and `everyMs` is required. */
 export interface ScheduleInput<K, V> {
@@ -172,6 +158,17 @@ const hints = {
   protect: 'use skipIfUnfinishedIn',
   overlap: 'use skipIfUnfinishedIn',
 }
+
+
+type Side = 'key' | 'value'
+
+interface Lookup {
+  readonly cluster: ClusterView
+  readonly deadline: Deadline
+  /** A dry run registers no schema. */
+  readonly validateOnly: boolean
+}
+
 
 /**
  * Manages schedules (repeating jobs). Available as `client.admin.schedules`. Every call but `runNow` is idempotent, accepts `signal`
@@ -463,4 +460,49 @@ function notFound({ topic, schedule }: Pick<Change, 'topic' | 'schedule'>): Slui
 
 function scheduleOf({ topic, schedule: name, isEnded, ...state }: ScheduleDescription): Schedule {
   return { topic, name, ...state, isEnded: isEnded === true }
+}
+
+/** Serializes the record of a schedule as a producer would, including the lookup of its schema IDs. */
+async function scheduleRecordOf<K, V>(
+  topic: TopicHandle<K, V>,
+  record: ProducerRecord<K, V>,
+  lookup: Lookup,
+): Promise<Pick<ScheduleDefinition, Side | 'headers'>> {
+  const bind = async <T>(serde: Serde<T>, side: Side): Promise<Serde<T>> => {
+    const binding = bindingOf(serde)
+    if (binding === undefined) return serde
+    const id = await schemaIdOf(binding, topic.name, side, lookup)
+    return boundSerde(serde, (each) => each.boundTo(lookup.cluster, () => id, side === 'value'))
+  }
+  const bound = {
+    name: topic.name,
+    key: await bind(topic.key, 'key'),
+    value: await bind(topic.value, 'value'),
+  }
+  const { key, value, headers } = withOrderedKey(
+    lookup.cluster,
+    topic.name,
+    encodeRecord(bound, record, 0),
+  )
+  return {
+    ...(key && { key }),
+    ...(value && { value }),
+    headers: headers.map((each) => ({
+      header: each.name,
+      ...(each.value && { value: each.value }),
+    })),
+  }
+}
+
+async function schemaIdOf(
+  binding: SchemaBinding,
+  topic: string,
+  side: Side,
+  { cluster, deadline, validateOnly }: Lookup,
+): Promise<number> {
+  const subject = binding.subjectFor(topic, side)
+  const lookup = { subject, registers: binding.registers, deadline }
+  if (!validateOnly) return binding.idIn(cluster, lookup)
+  const id = await binding.dryRunIdIn(cluster, lookup)
+  return id ?? (subject === subjectOf(topic, side) ? unregisteredSchemaId : noId)
 }

@@ -23,17 +23,14 @@ import { throwItemError } from '../../../../client/cluster/lost-response.ts'
 import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
 import { requestLeaders, retryUntilDone } from '../../../../client/cluster/request-leaders.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
-import {
-  errorOfRejection,
-  SluiceError,
-  sluiceErrorOf,
-  isCancelledOrClosed,
-} from '../../../../client/errors.ts'
+import { errorOfRejection, SluiceError, sluiceErrorOf, isCancelledOrClosed } from '../../../../client/errors.ts'
 import { checkFields, checkSelector } from '../../../../client/option-checks.ts'
 import { type CallOptions } from '../../../../client/records.ts'
 import { nameOf, type NamedTopic } from '../../../../client/topic-handle.ts'
 import { awaitTopic } from '../../../../client/cluster/topic-lookup.ts'
 import { deadlineOf, remainingMs, type Deadline } from '../../../../client/cluster/deadline.ts'
+import { scheduledBacklog } from '../../core/schedule/backlog.ts'
+import { type ScheduledBacklog } from '../../../../client/client-hooks.ts'
 
 /** Counts of the scheduled records for one topic. */
 export interface ScheduledCounts {
@@ -102,6 +99,11 @@ interface PartitionSelection {
 
 const attemptMs = 5000
 const listedCountDefault = 100
+
+
+/** A group's description must not wait long for a partition of `__scheduled` that has no leader. */
+const timeoutMsMax = 3000
+
 
 /**
  * Manages scheduled records. Available as `client.admin.scheduled`. Every call accepts `signal` and `timeoutMs`, and
@@ -455,4 +457,22 @@ function selectionOf(
     : nameProblem('deduplicationId', deduplicationId)
   if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
   return { topic: name, deduplicationId }
+}
+
+/**
+ * Reads the scheduled records that share groups will receive, for the SDK, the CLI and the JSON API. Returns a function
+ * from a group's topics to its backlog, or undefined if scheduled records cannot be counted.
+ */
+export async function readScheduledBacklogs(
+  scheduled: Pick<ScheduledAdmin, 'counts'>,
+  { signal, timeoutMs = timeoutMsMax }: CallOptions = {},
+): Promise<((topics: readonly string[]) => readonly ScheduledBacklog[]) | undefined> {
+  try {
+    const limits = { timeoutMs: Math.min(timeoutMs, timeoutMsMax), ...(signal && { signal }) }
+    const counts = await scheduled.counts(limits)
+    return (topics) => scheduledBacklog(counts, topics)
+  } catch (cause) {
+    if (cause instanceof SluiceError && !isCancelledOrClosed(cause)) return undefined
+    throw cause
+  }
 }

@@ -4,12 +4,7 @@
  * Acknowledgements that accumulate while a request is in flight go with the next one.
  */
 import { type NodeId, partitionKey } from '../../../../base/id.ts'
-import {
-  isRetriable,
-  type ItemError,
-  type Outcome,
-  reject,
-} from '../../../../protocol/core/api/error-code.ts'
+import { isRetriable, type ItemError, type Outcome, reject } from '../../../../protocol/core/api/error-code.ts'
 import { packAccepts, unpackAcquired } from '../../core/api/packed-shares.ts'
 import {
   type Acknowledgement,
@@ -26,11 +21,11 @@ import { Lifecycle } from '../../../../runtime/lifecycle.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { type TopicHandle } from '../../../../client/topic-handle.ts'
-import { BacklogProbe } from './backlog-probe.ts'
 import { type Job, openDelivery } from './job.ts'
 import { type AckDecision, returnUncounted } from './job-processor.ts'
-import { complete, ShareTracing } from './share-tracing.ts'
 import { WorkerPartition } from './worker-partition.ts'
+import { type Operation, type Span, type Tracer } from '../../../../ports/tracer.ts'
+import { traceReceive } from '../../../../client/consumer/fetch-collector.ts'
 
 /** A topic that the worker consumes, and the start position of a new group. */
 export interface SharedTopic<K, V> {
@@ -79,6 +74,18 @@ const reportBytesMax = 262_144
  * win.
  */
 const headStartMs = 100
+
+
+/** A leader that takes longer than this to respond no longer holds up the other levels. */
+const turnMsMax = 400
+
+
+
+interface Source {
+  readonly topic: { readonly name: string }
+  readonly partition: number
+}
+
 
 export class ShareFetcher<K, V> {
   /** Notified when a request has ended. */
@@ -488,4 +495,86 @@ function byKey(outcome: Outcome<ShareFetchResponse>): ReadonlyMap<string, ShareP
 
 function noLeader(name: string): ItemError {
   return { code: 'LEADER_NOT_AVAILABLE', message: `${name} has no leader` }
+}
+
+/**
+ * Tracks whether the leaders of one priority level have records. A level with a backlog keeps its turn while its fetch
+ * is in flight, or the level with the fastest response would get every free slot.
+ */
+class BacklogProbe {
+  /** The leaders that can be queried now. */
+  #leaders: readonly NodeId[] = []
+  /** Leaders whose last response had no records. */
+  readonly #drained = new Set<NodeId>()
+  readonly #sentAtMs = new Map<NodeId, number>()
+
+  setLeaders(leaders: readonly NodeId[]): void {
+    this.#leaders = leaders
+  }
+
+  /** Whether a fetch may wait for records. Otherwise it must return at once, because other levels wait for it. */
+  isDrained(leader: NodeId): boolean {
+    return this.#drained.has(leader)
+  }
+
+  onSent(leader: NodeId, nowMs: number): void {
+    this.#sentAtMs.set(leader, nowMs)
+  }
+
+  onResponse(leader: NodeId, hasRecords: boolean): void {
+    this.#sentAtMs.delete(leader)
+    if (hasRecords) this.#drained.delete(leader)
+    else this.#drained.add(leader)
+  }
+
+  hasBacklog(nowMs: number): boolean {
+    return this.#leaders.some(
+      (leader) =>
+        !this.#drained.has(leader) && nowMs - (this.#sentAtMs.get(leader) ?? nowMs) < turnMsMax,
+    )
+  }
+}
+
+/** Reports the fetches and acknowledgements of a queue worker to the tracer, if there is one. */
+class ShareTracing {
+  readonly #cluster: ClusterView
+  readonly #group: string
+
+  constructor(cluster: ClusterView, group: string) {
+    this.#cluster = cluster
+    this.#group = group
+  }
+
+  received<K, V>(source: Source, jobs: readonly Job<K, V>[]): void {
+    const tracer = this.#tracer()
+    if (tracer === undefined || jobs.length === 0) return
+    const records = jobs.map(({ record }) => record)
+    traceReceive(tracer, this.#targetOf(source), records)
+  }
+
+  receiveFailed(source: Source, error: ItemError): void {
+    complete(this.#tracer()?.start({ name: 'receive', ...this.#targetOf(source) }), error)
+  }
+
+  /** Starts the span of a request that settles records. One that only renews locks gets none. */
+  acknowledging(source: Source, acks: readonly { readonly type: string }[]): Span | undefined {
+    const tracer = this.#tracer()
+    if (tracer === undefined || acks.every(({ type }) => type === 'renew' || type === 'start'))
+      return undefined
+    return tracer.start({ name: 'acknowledge', ...this.#targetOf(source) })
+  }
+
+  #tracer(): Tracer | undefined {
+    return this.#cluster.ports.diagnostics?.tracer()
+  }
+
+  #targetOf({ topic, partition }: Source): Pick<Operation, 'topic' | 'partition' | 'group'> {
+    return { topic: topic.name, partition, group: this.#group }
+  }
+}
+
+/** Completes the span of a request with the partition's result. */
+function complete(span: Span | undefined, error: ItemError | undefined): void {
+  if (error === undefined) span?.end()
+  else span?.fail(new SluiceError(error.code, error.message))
 }

@@ -12,20 +12,11 @@ import { partitionKey } from '../../../../base/id.ts'
 import { type JobChange, jobRetentionMsMax } from '../api/jobs.ts'
 import { type SaveShareStateRequest, type ShareStart } from '../api/share-groups.ts'
 import { type PartitionId } from '../../../../log/partitions/core/fetch-session.ts'
-import { decodeShare, initialShare } from '../partition/saved-share.ts'
+import { decodeShare, initialShare, type SavedShare } from '../partition/saved-share.ts'
 import { isInBackoff, rangesWithin, withoutStatuses } from './evicted-backoffs.ts'
 import { decodeJobBackup } from './job-backup.ts'
 import { JobReader, type JobSource } from './job-reader.ts'
-import {
-  type JobPosition,
-  type JobRecord,
-  type JobStatus,
-  type JobWindow,
-  noBytes,
-  emptyStatus,
-  statusRetentionMs,
-  type StatusRecord,
-} from './job-records.ts'
+import { type JobPosition, type JobRecord, type JobStatus, type JobWindow, noBytes, emptyStatus, statusRetentionMs, type StatusRecord, type JobSpan } from './job-records.ts'
 import {
   type GroupJobs,
   isPinned,
@@ -34,7 +25,6 @@ import {
   statusBytes,
   hasMoved,
 } from './job-table.ts'
-import { purgedRanges } from './purged-ranges.ts'
 
 export interface JobContext {
   readonly wallMs: number
@@ -51,6 +41,18 @@ const delayMsMax = 2 ** 45
 const evictionTargetRatio = 0.9
 /** The most statuses that one decision deletes. */
 const deletionsPerRoundMax = 20_000
+
+
+/** Every change of a window writes all its ranges. The jobs of earlier ranges become unknown. */
+const rangesMax = 1000
+
+interface Purge {
+  readonly before: SavedShare
+  readonly after: SavedShare
+  /** The purge covers the offsets below this one. */
+  readonly end: number
+}
+
 
 /** Collects the records of one decision. Later changes in it see the earlier ones. */
 class JobDraft {
@@ -396,4 +398,30 @@ function* evictionOrder(
   const rankOf = ({ status }: Required<StatusRecord>): number =>
     Number(hasMoved(status)) + Number(status.retry !== undefined)
   yield* spared.sort((left, right) => rankOf(left) - rankOf(right))
+}
+
+/**
+ * Derives which jobs a purge has discarded, from the delivery states before and after it. A purge can cover millions of
+ * jobs, so their window stores ranges instead of a status for each. Adds the ranges of a purge to those of the window
+ * before it.
+ */
+function purgedRanges(
+  { purged = [], purgedEnd }: JobWindow,
+  { before, after, end }: Purge,
+): readonly JobSpan[] {
+  const discarded = [
+    ...before.open.filter(({ phase }) => phase === 'free'),
+    // Any other job that was running may have completed in the same save.
+    ...after.open.filter(({ isDiscarded }) => isDiscarded === true),
+    { first: before.endOffset, last: Infinity },
+  ].sort((left, right) => left.first - right.first)
+  const ranges = [...purged]
+  for (const range of discarded) {
+    const [first, last] = [Math.max(range.first, purgedEnd), Math.min(range.last, end - 1)]
+    if (first > last) continue
+    const previous = ranges.at(-1)
+    if (previous === undefined || previous.last + 1 < first) ranges.push({ first, last })
+    else ranges[ranges.length - 1] = { ...previous, last: Math.max(previous.last, last) }
+  }
+  return ranges.slice(-rangesMax)
 }

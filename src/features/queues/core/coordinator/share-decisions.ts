@@ -1,6 +1,8 @@
 /**
- * Decides the membership of share groups (KIP-932). A group ID belongs either to a share group or to another type of
- * group until it is deleted. The two store their progress in different places, so a conversion would silently reset it.
+ * Stores and decides the membership of share groups (KIP-932). Every member is assigned all partitions of its topics,
+ * so no assignment is stored, and a slow member cannot hold up a partition. A group ID belongs either to a share group
+ * or to another type of group until it is deleted. The two store their progress in different places, so a conversion
+ * would silently reset it.
  */
 import { partitionIndex } from '../../../../base/id.ts'
 import {
@@ -13,7 +15,7 @@ import {
   type ShareGroupHeartbeatRequest,
   type ShareGroupHeartbeatResponse,
 } from '../api/share-groups.ts'
-import { decided } from '../../../../log/state-machine/core/state-machine.ts'
+import { decided, type KeyedRecord, type RecordCodec } from '../../../../log/state-machine/core/state-machine.ts'
 import {
   type Caller,
   unknownMember,
@@ -27,15 +29,10 @@ import {
   type FeatureRules,
   type GroupDetails,
 } from '../../../../log/coordinators/core/group/view.ts'
-import {
-  newShareGroup,
-  replayShare,
-  type ShareGroup,
-  type ShareMember,
-  type ShareRecord,
-  isShareGroup,
-  shareRecordCodec,
-} from './share-group.ts'
+import { PersistentMap } from '../../../../base/persistent-map.ts'
+import { decodeRecord, encodeRecord } from '../../../../protocol/kafka/core/records.ts'
+import { shareGroupRecords as schemas } from '../kafka/share-group-records.ts'
+import { type Group } from '../../../../log/coordinators/core/group/group-state-machine.ts'
 
 export const shareRules: FeatureRules<ShareGroup, ShareMember, ShareRecord> = {
   type: 'share',
@@ -51,6 +48,78 @@ export const shareRules: FeatureRules<ShareGroup, ShareMember, ShareRecord> = {
   describe: describeShareGroup,
   labelVerb: 'reads',
   labelsOf: ({ topicNames }) => new Map(topicNames.map((topic) => [topic, topic])),
+}
+
+
+interface ShareMemberMetadata {
+  readonly rackId?: string | undefined
+  readonly clientId: string
+  readonly host: string
+  readonly topicNames: readonly string[]
+}
+
+interface ShareMember extends ShareMemberMetadata {
+  readonly id: string
+}
+
+interface ShareGroup {
+  readonly type: 'share'
+  readonly id: string
+  /** Increases when members join or leave, or their topics change. It is also the epoch of every member. */
+  readonly epoch: number
+  readonly topicsHash: number
+  readonly members: PersistentMap<string, ShareMember>
+}
+
+/** The records of a share group. A record without a value is a tombstone. */
+type ShareRecord =
+  | {
+      readonly type: 'share-group'
+      readonly groupId: string
+      readonly value?: Pick<ShareGroup, 'epoch' | 'topicsHash'>
+    }
+  | {
+      readonly type: 'share-member'
+      readonly groupId: string
+      readonly memberId: string
+      readonly value?: ShareMemberMetadata
+    }
+
+/** Encodes these records with Kafka's schemas. */
+const shareRecordCodec: RecordCodec<ShareRecord> = {
+  encode: (record) => {
+    const { groupId } = record
+    if (record.type === 'share-group') {
+      const value = record.value && {
+        value: { epoch: record.value.epoch, metadataHash: record.value.topicsHash },
+      }
+      return encodeRecord(schemas, { type: 'share-group-metadata', key: { groupId }, ...value })
+    }
+    const value = record.value && {
+      value: {
+        rackId: record.value.rackId ?? null,
+        clientId: record.value.clientId,
+        clientHost: record.value.host,
+        subscribedTopicNames: record.value.topicNames,
+      },
+    }
+    const key = { groupId, memberId: record.memberId }
+    return encodeRecord(schemas, { type: 'share-group-member-metadata', key, ...value })
+  },
+  decode: ({ key, value }: KeyedRecord) => {
+    const record = key && decodeRecord(schemas, { key, ...(value !== undefined && { value }) })
+    if (record?.type === 'share-group-metadata') {
+      const groupMetadata = record.value && {
+        value: { epoch: record.value.epoch, topicsHash: record.value.metadataHash },
+      }
+      return { type: 'share-group', ...record.key, ...groupMetadata }
+    }
+    if (record?.type !== 'share-group-member-metadata') return undefined
+    if (record.value === undefined) return { type: 'share-member', ...record.key }
+    const { rackId, clientId, clientHost: host, subscribedTopicNames: topicNames } = record.value
+    const metadata = { rackId: rackId ?? undefined, clientId, host, topicNames }
+    return { type: 'share-member', ...record.key, value: metadata }
+  },
 }
 
 /** Handles ShareGroupHeartbeat. The first heartbeat creates the group. */
@@ -178,3 +247,20 @@ function describeShareGroup({ topics }: GroupsView, group: ShareGroup): GroupDet
   })
   return { epoch, assignmentEpoch: epoch, assignor: 'simple', members }
 }
+
+export function isShareGroup(group: Group | undefined): group is ShareGroup {
+  return group?.type === 'share'
+}
+
+function newShareGroup(id: string): ShareGroup {
+  return { type: 'share', id, epoch: 0, topicsHash: 0, members: PersistentMap.empty() }
+}
+
+/** Applies a record, and returns undefined if it deletes the group. */
+function replayShare(group: ShareGroup, record: ShareRecord): ShareGroup | undefined {
+  if (record.type === 'share-group') return record.value && { ...group, ...record.value }
+  const { memberId: id, value } = record
+  const { members } = group
+  return { ...group, members: value ? members.set(id, { id, ...value }) : members.delete(id) }
+}
+

@@ -15,20 +15,9 @@ import { assert } from '../../../../base/assert.ts'
 import { offset, type Offset, partitionKey } from '../../../../base/id.ts'
 import { type ItemError, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
-import {
-  decodeEntry,
-  encodeEntry,
-  hasSharedLane,
-  isInDoubt,
-  markInDoubt,
-  type Entry,
-  type Receipt,
-  type Sender,
-  scopeOf,
-} from './entry.ts'
+import { decodeEntry, encodeEntry, hasSharedLane, isInDoubt, markInDoubt, type Entry, type Receipt, type Sender, scopeOf, deadOccurrencePrefix } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './occurrence-headers.ts'
-import { withOutcome, type OccurrenceOutcome } from './occurrence-outcome.ts'
 import { hasWindow, receiptOf, topicRetentionMsOf } from './receipts.ts'
 import {
   deduplicationKey,
@@ -39,6 +28,7 @@ import {
 } from './records.ts'
 import { type ClockReading, dueUpTo } from './schedule-clock.ts'
 import { nameOf, type Lane, type LaneRow, type Schedule } from './schedule.ts'
+import { type Overlap } from './repeat.ts'
 
 /** The maximum number of entries in one delivery batch. */
 export const deliveryEntryCountMax = 1000
@@ -72,6 +62,13 @@ interface ScheduleWarning {
   readonly event: 'schedule-blocked' | 'schedule-occurrences-skipped'
   readonly fields: { readonly topic: string } & Readonly<Record<string, string | number>>
 }
+
+
+type OccurrenceOutcome =
+  | { readonly outcome: 'delivered'; readonly offset: Offset | undefined }
+  | { readonly outcome: 'dead'; readonly reason: string }
+  | { readonly outcome: 'cancelled' | 'retried' }
+
 
 export class Round {
   /** The round's records, except those of added entries. */
@@ -413,4 +410,30 @@ function inDoubtError({ topic }: Entry): ItemError {
 
 function itemErrorOf({ code, message }: Rejection): ItemError {
   return { code, message }
+}
+
+/**
+ * Notes in a schedule what has become of its latest record: why it is a dead letter, and where it was delivered.
+ * Returns the schedule itself if nothing changes.
+ */
+function withOutcome(schedule: Entry, record: Entry, outcome: OccurrenceOutcome): Entry {
+  const reason = reasonAfter(schedule, record, outcome)
+  const { repeat } = schedule
+  if (repeat?.overlap === undefined)
+    return reason === schedule.reason ? schedule : { ...schedule, reason }
+  const overlap = { ...repeat.overlap, latest: latestAfter(record, outcome) }
+  return { ...schedule, reason, topicId: record.topicId, repeat: { ...repeat, overlap } }
+}
+
+function reasonAfter(schedule: Entry, record: Entry, outcome: OccurrenceOutcome): string {
+  const { principal, reason } = schedule
+  if (outcome.outcome !== 'dead') return reason.startsWith(deadOccurrencePrefix) ? '' : reason
+  const isOwn = reason === '' && principal === record.principal
+  return isOwn ? deadOccurrencePrefix + outcome.reason : reason
+}
+
+function latestAfter({ partition }: Entry, outcome: OccurrenceOutcome): Overlap['latest'] {
+  if (outcome.outcome === 'retried') return 'undelivered'
+  const offset = outcome.outcome === 'delivered' ? outcome.offset : undefined
+  return offset === undefined ? undefined : { partition, offset }
 }

@@ -21,7 +21,6 @@ import {
 import { partitionOfName } from './scheduled-partition.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { recordBytesMax, type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
-import { cronDialectProblem } from './cron-dialects.ts'
 import { encodeEntry, type Entry, type Sender } from './entry.ts'
 import { hasShare } from '../../../../base/fair-share.ts'
 import { scheduleKey } from './records.ts'
@@ -37,8 +36,7 @@ import { type Round, type StoredEntry } from './round.ts'
 import { jumpConfirmMs } from './schedule-clock.ts'
 import { describeSchedule } from './schedule-state.ts'
 import { summaryOf } from './schedule-summary.ts'
-import { shownTimeZone, timeZoneProblem } from './time-zones.ts'
-import { occurrenceAfter } from './timing.ts'
+import { occurrenceAfter, shownTimeZone, timeZoneProblem, cronDialectProblem } from './timing.ts'
 
 /** Returns the rejection of a request that is invalid whatever the partition stores. */
 export function validateScheduleChange(

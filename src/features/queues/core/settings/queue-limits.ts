@@ -1,5 +1,8 @@
-/** The group configs that order a share group by key or limit it as a whole. Kafka has none of them. */
-import { boolean, int } from '../../../../config/define.ts'
+/**
+ * The group configs that order a share group by key, limit it as a whole, or hold the options that all processes of a
+ * queue share. Kafka has none of them.
+ */
+import { boolean, int, text } from '../../../../config/define.ts'
 
 export const queueLimitSettings = {
   'sluice.share.paused': boolean(
@@ -65,6 +68,24 @@ export interface QueueLimits {
   readonly keyConcurrency?: number
 }
 
+
+export const queueDefinitionKey = 'sluice.share.definition'
+
+const lengthMax = 4096
+
+export const queueDefinitionSettings = {
+  [queueDefinitionKey]: text(
+    'dynamic',
+    '',
+    'The options with which client.jobs declared this queue, as JSON. A change needs a higher version.',
+    {
+      expected: `a JSON object with an integer version, of at most ${lengthMax} characters`,
+      isValid: (value) => value === '' || definitionVersionOf(value) !== undefined,
+    },
+  ),
+} as const
+
+
 /** Reads the limits from the stored configs of a group. */
 export function queueLimitsOf(configs: Readonly<Record<string, string | undefined>>): QueueLimits {
   const numberOf = (key: Exclude<keyof typeof queueLimitSettings, 'sluice.share.paused'>): number =>
@@ -79,5 +100,19 @@ export function queueLimitsOf(configs: Readonly<Record<string, string | undefine
     ...(concurrency > 0 && { concurrency }),
     ...(max > 0 && { rateLimit: { max, intervalMs: numberOf('sluice.share.rate.interval.ms') } }),
     ...(keyConcurrency > 0 && { keyConcurrency }),
+  }
+}
+
+/**
+ * Returns undefined unless `value` is a definition that `client.jobs` has stored. Brokers read only its version: the
+ * controller accepts another definition only with a higher one, so concurrent deployments cannot both win.
+ */
+export function definitionVersionOf(value: string): number | undefined {
+  if (value.length > lengthMax) return undefined
+  try {
+    const { version } = JSON.parse(value) as { readonly version?: unknown } // decoder: checked below
+    return typeof version === 'number' && Number.isSafeInteger(version) ? version : undefined
+  } catch {
+    return undefined
   }
 }

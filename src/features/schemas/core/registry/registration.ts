@@ -20,10 +20,9 @@ import { decided, type Decision } from '../../../../log/state-machine/core/state
 import { importCountMax, schemaBytesMax } from '../limits.ts'
 import { quoted } from '../../../../base/step-budget.ts'
 import { type EarlierVersion, type CheckRequest } from '../check-request.ts'
-import { type FormsOf } from './form-index.ts'
 import { hasSameReferences, isAmbiguous, toSubjectVersion, sourceOf, versionIn } from './reads.ts'
 import { type RegistryRecord, type StoredVersion } from './records.ts'
-import { type Registry } from './registry.ts'
+import { type Registry, type FormsOf } from './registry.ts'
 
 /** Maximum total length of all schema texts. Every replica of `_schemas` holds them in memory. */
 const textLengthMax = 128_000_000

@@ -2,16 +2,7 @@
  * Plans a topology's tasks from the topics in the cluster, and creates the missing internal topics, like
  * `InternalTopicManager` in Kafka Streams. All processes of an application compute the same task list.
  */
-import {
-  applicationTopic,
-  changelogTopic,
-  droppedRecordsTopic,
-  droppedRecordsTopicConfigs,
-  changelogTopicConfig,
-  repartitionTopicConfig,
-  tasksTopic,
-  tasksTopicConfigs,
-} from '../../../../cluster/ownership/core/names.ts'
+import { applicationTopic, changelogTopic, droppedRecordsTopic, droppedRecordsTopicConfigs, changelogTopicConfig, repartitionTopicConfig, tasksTopic, tasksTopicConfigs } from '../../../../cluster/ownership/core/names.ts'
 import { type GraphNode } from '../../core/topology/graph.ts'
 import { planPartitions } from '../../core/topology/partitions.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
@@ -23,17 +14,22 @@ import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
 import { awaitTopic } from '../../../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { checkTopologyChanges } from '../changes/startup-check.ts'
-import { hasUnsortedKeys, keyOrderConfig } from './key-order.ts'
 import { fetchLimits } from './topic-limits.ts'
 import { sampleJoinedTopics } from './joined-topics.ts'
-import { removeRetentionLimits } from './retention-limits.ts'
 import { ChangelogTopicCheck, checkOffsetsExist } from '../state/changelog-checks.ts'
 import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
 import { refuseGaps } from '../../core/topology/time/time-gaps.ts'
 import { TimePlan } from '../../core/topology/time/time-plan.ts'
+import { jsonStartOf } from '../../../../base/json-key.ts'
+import { unsortedKeysConfig } from '../../../../config/json-key-order.ts'
+import { isUnlimitedRetention } from '../../../../config/value.ts'
 
 /** The maximum number of topic configurations that are described concurrently. */
 const concurrentDescribeMax = 8
+
+
+
+
 
 /**
  * Validates the topics, creates the missing internal topics and lists the tasks. The client keeps the metadata of these
@@ -271,4 +267,108 @@ async function findTopic(name: string, fullName: string, deps: PlanDeps): Promis
 
 function isUnknownTopic(cause: unknown): boolean {
   return cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+}
+
+/**
+ * The config that keeps the application's order of JSON key fields (`base/json-key.ts`) in the internal topics that it
+ * creates, so that its stored keys stay reachable.
+ */
+async function keyOrderConfig(
+  topology: Topology,
+  deps: PlanDeps,
+): Promise<Readonly<Record<string, string>>> {
+  if (topology.serdes().every(({ key }) => jsonStartOf(key) === undefined)) return {}
+  if (!(await needsUnsortedKeys(topology, deps))) return {}
+  return unsortedKeysConfig(await deps.admin.describeFeatures())
+}
+
+/** Whether the stores and repartition topics of these tasks keep their keys as they were written. */
+export function hasUnsortedKeys(tasks: readonly PlannedTask[], { cluster }: PlanDeps): boolean {
+  return tasks
+    .flatMap(({ topics, changelogs }) => [
+      ...topics.filter(({ name, fullName }) => name !== fullName),
+      ...changelogs.values(),
+    ])
+    .some(({ fullName }) => cluster.cache.topic(fullName)?.sortsJsonKeys !== true)
+}
+
+/** A new application follows its inputs, because a key that it repartitions for a join must meet theirs. */
+async function needsUnsortedKeys(topology: Topology, deps: PlanDeps): Promise<boolean> {
+  const { applicationId } = deps
+  const internal = topology.internalTopics.map(({ name }) => name)
+  const stores = topology.subtopologies.flatMap((subtopology) => subtopology.stores)
+  const own = await keyOrdersOf(
+    [
+      ...internal.map((name) => applicationTopic(applicationId, name)),
+      ...stores.map((store) => changelogTopic(applicationId, store)),
+    ],
+    deps,
+  )
+  if (own.length > 0) return own.includes('unsorted')
+  const inputs = topology.subtopologies
+    .flatMap(({ nodes }) => nodes)
+    .flatMap(({ role }) =>
+      role.type === 'source' && jsonStartOf(role.serdes.key) !== undefined ? role.topic : [],
+    )
+    .filter((name) => !internal.includes(name))
+  return (await keyOrdersOf(inputs, deps)).includes('unsorted')
+}
+
+/** Omits the topics that do not exist, and those that the planner will name as denied. */
+async function keyOrdersOf(
+  names: readonly string[],
+  { cluster, deadline }: PlanDeps,
+): Promise<readonly ('sorted' | 'unsorted')[]> {
+  const orders: ('sorted' | 'unsorted')[] = []
+  for (const name of new Set(names)) {
+    const topic = await existingTopic(cluster, name, deadline).catch((cause: unknown) => {
+      if (isAuthorizationError(cause)) return undefined
+      throw cause
+    })
+    if (topic !== undefined) orders.push(topic.sortsJsonKeys === true ? 'sorted' : 'unsorted')
+  }
+  return orders
+}
+
+/**
+ * Keeps retention from deleting state. Releases up to 0.5 gave the changelogs of windows and joins a retention by the
+ * clock, and let repartition topics inherit the cluster's size limit. Each start corrects such topics.
+ */
+async function removeRetentionLimits(
+  tasks: readonly PlannedTask[],
+  deps: PlanDeps,
+): Promise<void> {
+  const entryOf = async (name: string, wanted: string) =>
+    (await deps.admin.describeConfig({ type: 'topic', name })).find(({ key }) => key === wanted)
+  // Partition 0 has all topics of its subtopology.
+  for (const { topics, changelogs } of tasks.filter(({ partition }) => partition === 0)) {
+    for (const [store, { fullName }] of changelogs) {
+      if (store.retentionMs === undefined) continue
+      if ((await entryOf(fullName, 'cleanup.policy'))?.value.includes('delete') !== true) continue
+      await correct(fullName, ['cleanup.policy', 'compact'], deps)
+    }
+    for (const { fullName } of topics.filter((topic) => topic.name !== topic.fullName)) {
+      const limit = await entryOf(fullName, 'retention.bytes')
+      // A limit on the topic itself is an administrator's choice.
+      if (limit === undefined || limit.source === 'topic' || isUnlimitedRetention(limit.value))
+        continue
+      await correct(fullName, ['retention.bytes', '-1'], deps)
+    }
+  }
+}
+
+async function correct(
+  name: string,
+  [key, value]: readonly [string, string],
+  { admin, applicationId }: PlanDeps,
+): Promise<void> {
+  try {
+    await admin.alterConfig({ type: 'topic', name }, { [key]: value })
+  } catch (cause) {
+    if (!isAuthorizationError(cause)) throw cause
+    throw new TopologyError(
+      `Application ${applicationId} cannot start, because retention could delete its state in ${name}, and it lacks the permission to change that. Run: sluice topic alter ${name} --config ${key}=${value}`,
+      { cause },
+    )
+  }
 }

@@ -23,18 +23,16 @@ import { sleep } from '../../../../runtime/sleep.ts'
 import { TimeSlicer } from '../../../../runtime/time-slicer.ts'
 import { type CallPool } from '../async/call-pool.ts'
 import { createCallPool, drainCalls } from '../async/thread-calls.ts'
-import { allowIdleSkips } from './idle-skips.ts'
 import { TaskStarter } from '../changes/task-starter.ts'
-import { createWriter } from '../producer/writers.ts'
+import { createWriter, type AtLeastOnceWriter } from '../producer/writers.ts'
 import { GlobalTables } from '../tasks/global-tables.ts'
 import { RecordCollector } from '../producer/record-collector.ts'
-import { type AtLeastOnceWriter } from '../producer/at-least-once-writer.ts'
 import { type StreamTask } from '../tasks/stream-task.ts'
 import { StandbyTasks } from '../tasks/standby-tasks.ts'
 import { type StateDirectory, stateDirectoryOf } from '../state/state-directory.ts'
 import { StoreRestorer } from '../state/store-restorer.ts'
 import { serveQuery, type QueryableTask } from '../queries/store-query.ts'
-import { type ProcessStreamsOptions, type StreamsClient } from '../streams-options.ts'
+import { type ProcessStreamsOptions, type StreamsClient, type StreamsOptions } from '../streams-options.ts'
 import { TaskOffsetTracker } from '../group/task-offset-tracker.ts'
 import { TaskGroup, type TaskMove } from '../group/task-group.ts'
 import { clientTagsOf, topologySpec } from '../group/streams-protocol.ts'
@@ -49,6 +47,7 @@ import {
   TransactionalWriter,
   TransactionUndone,
 } from '../producer/transactional-writer.ts'
+import { type Clock, type Timer } from '../../../../ports/clock.ts'
 
 /** The number of steps, of up to 256 records each, that one task runs before the next task's turn. */
 const turnStepCountMax = 16
@@ -70,6 +69,13 @@ export interface StreamThreadDeps {
   /** No records are processed while this returns true. */
   readonly isPaused: () => boolean
 }
+
+
+/** Enough for a commit, and for the other tasks to learn of it. */
+const recordSettleMs = 2500
+/** After a skip, a watermark that follows the clock needs a commit. Otherwise, only a punctuation can be due. */
+const skipSettleMs = { 'follow-clock': 1200, wait: 100 } as const
+
 
 /** Runs the tasks of one group member. */
 export class StreamThread {
@@ -605,4 +611,32 @@ export class StreamThread {
     if (failure !== undefined) throw failure
     if (this.#failure !== undefined) throw this.#failure.cause
   }
+}
+
+/**
+ * Tells the testkit how much time it may skip while a thread is idle (`runtime/skipped-time.ts`). Idle timeouts,
+ * commits and polls use the monotonic clock, which a skip does not move, so they get simulated time after each record
+ * and after each skip. Outside the testkit, this does nothing. `tasks` returns undefined while the thread has work in
+ * progress.
+ */
+function allowIdleSkips(
+  clock: Clock,
+  { idlePartitionMs, whenIdle }: Required<StreamsOptions>,
+  tasks: () => readonly StreamTask[] | undefined,
+): Timer | undefined {
+  let seen: { readonly recordCount: number; readonly skippedMs: number } | undefined
+  let settledAtMs = Infinity
+  return clock.skips?.limit(() => {
+    const idle = tasks()
+    if (idle?.every((task) => task.isCommitted() && task.awaitedCount === 0) !== true) return 0
+    const nowMs = clock.nowMs()
+    const recordCount = idle.reduce((sum, task) => sum + task.metrics().recordCount, 0)
+    const skippedMs = Math.round(longTermOf(clock).nowMs() - nowMs)
+    if (recordCount !== seen?.recordCount) settledAtMs = nowMs + idlePartitionMs + recordSettleMs
+    else if (skippedMs !== seen.skippedMs)
+      settledAtMs = Math.max(settledAtMs, nowMs + skipSettleMs[whenIdle])
+    seen = { recordCount, skippedMs }
+    if (nowMs < settledAtMs) return 0
+    return Math.min(...idle.map(({ task }) => task.nextPunctuationMs)) - clock.wallMs()
+  })
 }

@@ -12,7 +12,7 @@
  * Database keys:
  * - Checkpoint: the byte 0, the store name.
  * - Row: the byte 1, the store name, the byte 0, the row's key.
- * - Batch number: the byte 2, the number (`numbered-batches.ts`).
+ * - Batch number: the byte 2, the number (`withNumberedBatches`).
  */
 import { present } from '../../../../base/assert.ts'
 import { concatBytes, textOf, utf8 } from '../../../../base/bytes.ts'
@@ -21,18 +21,13 @@ import { incompleteMsMax } from '../../core/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { type Clock } from '../../../../ports/clock.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
-import {
-  type KeyRange,
-  type KeyValueOperation,
-  type KeyValueStore,
-  type KeyValueStores,
-} from '../../../../ports/key-value-store.ts'
+import { type KeyRange, type KeyValueOperation, type KeyValueStore, type KeyValueStores } from '../../../../ports/key-value-store.ts'
 import { type Telemetry } from '../../../../ports/telemetry.ts'
 import { Semaphore } from '../../../../runtime/semaphore.ts'
 import { TimeSlicer } from '../../../../runtime/time-slicer.ts'
 import { DiskRows, type UnwrittenRows } from './disk-rows.ts'
-import { withNumberedBatches } from './numbered-batches.ts'
 import { type FoundKeys, type RowVisitor, type TaskState } from './task-state.ts'
+import { int64At, setInt64 } from '../../../../base/big-endian.ts'
 
 /** The memory budget for cached rows, divided equally among the active tasks of a thread. */
 export interface MemoryBudget {
@@ -75,6 +70,11 @@ interface DiskStateContext {
 type PendingBatch =
   | ({ readonly type: 'rows'; readonly rows: DiskRows } & UnwrittenRows)
   | { readonly type: 'checkpoint'; readonly operations: readonly KeyValueOperation[] }
+
+
+const prefix = 2
+const value = new Uint8Array(0)
+
 
 /**
  * Opens or creates a task's database. Drops the rows of a store whose changelog was recreated or whose checkpoint is
@@ -349,4 +349,53 @@ async function tryOpen(
     if (cause instanceof StorageFault && ['not-found', 'corrupt'].includes(cause.code)) return cause
     throw cause
   }
+}
+
+/**
+ * Returns the database with numbered batches, which must not overlap. If it has a gap, closes it and throws `corrupt`.
+ *
+ * LevelDB opens a database without an error if a log file is missing or cut short, as after a failed write-back or a
+ * file-by-file copy. Its checkpoint then covers rows that it does not have.
+ *
+ * Each batch writes a key with its number and deletes that of the previous batch. The first also writes the number 0,
+ * which stays. An intact database therefore has two such keys, or none. Releases up to 0.4.0 ignore them.
+ */
+async function withNumberedBatches(database: KeyValueStore): Promise<KeyValueStore> {
+  let last = await lastNumberOf(database).catch(async (cause: unknown) => {
+    await database.close()
+    throw cause
+  })
+  return {
+    get: async (key) => database.get(key),
+    getNow: (key) => database.getNow(key),
+    scan: async (range, countMax) => database.scan(range, countMax),
+    cursor: (range) => database.cursor(range),
+    close: async () => database.close(),
+    batch: async (operations, options) => {
+      const key = keyOf(last)
+      const previous =
+        last === 0 ? ({ type: 'put', key, value } as const) : ({ type: 'delete', key } as const)
+      await database.batch(
+        [...operations, previous, { type: 'put', key: keyOf(++last), value }],
+        options,
+      )
+    },
+  }
+}
+
+async function lastNumberOf(database: KeyValueStore): Promise<number> {
+  const entries = await database.scan(
+    { from: Uint8Array.of(prefix), to: Uint8Array.of(prefix + 1) },
+    3,
+  )
+  const [first, last = 0] = entries.map(({ key }) => int64At(key, 1))
+  if (first === undefined || (first === 0 && entries.length === 2)) return last
+  throw new StorageFault('corrupt', 'some of their writes are missing')
+}
+
+function keyOf(number: number): Uint8Array {
+  const key = new Uint8Array(9)
+  key[0] = prefix
+  setInt64(key, 1, number)
+  return key
 }

@@ -5,10 +5,9 @@
  */
 import { present } from '../../../../base/assert.ts'
 import { type FetchedOffset } from '../../../../protocol/core/api/group-offsets.ts'
-import { type CommittedTimes } from '../../core/topology/time/committed-times.ts'
 import { decodeProgress, type InputReport } from '../../core/topology/time/input-report.ts'
-import { ReaderPace } from '../../core/topology/time/reader-pace.ts'
-import { type TopicTime } from '../../core/topology/time/topic-time.ts'
+import { ReaderPace } from '../../core/topology/time/lead-limit.ts'
+import { type TopicTime, type CommittedTimes } from '../../core/topology/time/topic-time.ts'
 import { type SourceSummary } from '../../core/topology/time/source-watermark.ts'
 import { type TimePlan } from '../../core/topology/time/time-plan.ts'
 import { type WritersProgress } from '../../core/topology/time/writer-limit.ts'

@@ -1,13 +1,10 @@
-/** Writes one task's event-time progress to one repartition topic: a stamp on each record, and markers to all partitions. */
+/** Passes one task's event-time progress on to the topics that it writes. */
 import { type OutputRecord, type RecordHeader } from '../../core/topology/record.ts'
-import { waitingBytesOf } from '../../core/topology/time/lead-limit.ts'
-import {
-  markerHeaders,
-  type Progress,
-  stamperOf,
-} from '../../core/topology/time/progress-header.ts'
+import { waitingBytesOf, LeadLimit } from '../../core/topology/time/lead-limit.ts'
+import { markerHeaders, type Progress, stamperOf } from '../../core/topology/time/progress-header.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
 import { type ProgressBoard } from './progress-board.ts'
+import { encodeProgress } from '../../core/topology/time/input-report.ts'
 
 /** The interval at which an unchanged marker is repeated for a reader that asks for it. */
 const repeatIntervalMs = 1000
@@ -20,6 +17,9 @@ export interface SinkTime {
   readonly passableMs: () => number
 }
 
+
+
+/** Writes to one repartition topic: a stamp on each record, and markers to all partitions.  */
 export class ProgressWriter {
   /** The memory that all records so far would take while they wait downstream. */
   writtenBytes = 0
@@ -77,4 +77,40 @@ export function sinkProgress(sinks: readonly SinkTime[], inputs: readonly Progre
     ? -Infinity
     : Math.min(...inputs.map((input) => input.throughMs), ...sinks.map((sink) => sink.passableMs()))
   return { watermarkMs, throughMs: Math.max(watermarkMs - 1, throughMs) }
+}
+
+/** One task's output to an intermediate topic. Its records get no stamps, and its progress travels with its offsets. */
+export class IntermediateWriter {
+  readonly #topic: string
+  readonly #sinks: readonly SinkTime[]
+  readonly #board: ProgressBoard
+  readonly #lead = new LeadLimit()
+  #writtenBytes = 0
+
+  constructor(topic: string, sinks: readonly SinkTime[], board: ProgressBoard) {
+    this.#topic = topic
+    this.#sinks = sinks
+    this.#board = board
+  }
+
+  /** Returns the record's own headers. */
+  stamp(record: OutputRecord): readonly RecordHeader[] {
+    this.#writtenBytes += waitingBytesOf(record)
+    return record.headers
+  }
+
+  /** True while the task is too far ahead of the topic's readers. */
+  isLeading(): boolean {
+    const watermarkMs = Math.min(...this.#sinks.map((sink) => sink.stampMs()))
+    return this.#lead.isExceeded(
+      { watermarkMs, bytes: this.#writtenBytes },
+      this.#board.readersMs(this.#topic),
+      this.#board.waitingBytesMax,
+    )
+  }
+
+  /** Returns the entry for the offsets' metadata. `inputs` are those whose records reach this topic. */
+  entryOf(inputs: readonly Progress[]): string {
+    return encodeProgress(this.#topic, sinkProgress(this.#sinks, inputs))
+  }
 }

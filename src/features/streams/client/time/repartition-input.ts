@@ -18,7 +18,7 @@ import {
   withoutProgress,
   writerOf,
 } from '../../core/topology/time/progress-header.ts'
-import { type ClockInput } from '../../core/topology/time/clock-input.ts'
+import { type ClockInput } from '../../core/topology/time/task-clock.ts'
 import {
   isProcessed,
   type MergePosition,

@@ -6,10 +6,11 @@ import {
   type SourceObservation,
   SourceWatermark,
 } from '../../core/topology/time/source-watermark.ts'
-import { type WriterLimit } from '../../core/topology/time/writer-limit.ts'
+import { type WriterLimit, type WritersProgress } from '../../core/topology/time/writer-limit.ts'
 import { type TaskSource } from '../tasks/task-inputs.ts'
-import { type IntermediateProgress } from './intermediate-progress.ts'
 import { type ProgressBoard } from './progress-board.ts'
+import { type PartitionReader } from '../../../../client/core/partition-reader.ts'
+import { type PartitionCheck } from './partition-check.ts'
 
 const lookAheadCount = 8
 
@@ -20,6 +21,15 @@ interface SourcePartition {
   /** True if all of the partition's records have been processed. */
   readonly isDrained: () => boolean
 }
+
+
+interface Pending {
+  readonly progress: WritersProgress
+  readonly seenAtMs: number
+  readonly checkNumber: number
+  endOffset?: number
+}
+
 
 export class SourceTime implements Progress {
   readonly name: string
@@ -103,5 +113,42 @@ export class SourceTime implements Progress {
       lacksProgress: false,
       isStalled: false,
     }
+  }
+}
+
+/**
+ * Relates the committed progress of an intermediate topic's writers to one of its partitions. A writer commits after its
+ * records are acknowledged, so its progress applies from the end offset that a later fetch reports.
+ */
+export class IntermediateProgress {
+  /** The latest progress whose records have all been read. */
+  reached: WritersProgress = { watermarkMs: -1, throughMs: -1, highestMs: -1 }
+  /** The offset after those records. */
+  reachedOffset = 0
+  readonly #reader: PartitionReader
+  readonly #partitions: PartitionCheck
+  #pending: Pending | undefined
+
+  constructor(reader: PartitionReader, partitions: PartitionCheck) {
+    this.#reader = reader
+    this.#partitions = partitions
+  }
+
+  observe(progress: WritersProgress, nowMs: number): void {
+    const { position = -1, highWatermark = position, confirmedAtMs } = this.#reader
+    const pending = this.#pending
+    if (pending !== undefined) {
+      if (confirmedAtMs <= pending.seenAtMs) return
+      pending.endOffset ??= highWatermark
+      if (position < pending.endOffset || !this.#partitions.hasPassed(pending.checkNumber)) return
+      this.reached = pending.progress
+      this.reachedOffset = pending.endOffset
+    }
+    const isSame =
+      progress.watermarkMs === this.reached.watermarkMs &&
+      progress.throughMs === this.reached.throughMs
+    this.#pending = isSame
+      ? undefined
+      : { progress, seenAtMs: nowMs, checkNumber: this.#partitions.request() }
   }
 }

@@ -3,7 +3,7 @@
  * topics that it writes. `features/streams/core/topology/time` has the rules.
  */
 import { present } from '../../../../base/assert.ts'
-import { planStages } from '../../core/topology/async/stages.ts'
+import { planStages } from '../../core/topology/async/stage-queues.ts'
 import { type GraphNode } from '../../core/topology/graph.ts'
 import { InputOrder } from '../../core/topology/time/input-order.ts'
 import { LeadLimit } from '../../core/topology/time/lead-limit.ts'
@@ -19,9 +19,8 @@ import {
   type TaskInputs,
   type TaskSource,
 } from '../tasks/task-inputs.ts'
-import { IntermediateWriter } from './intermediate-writer.ts'
 import { type ProgressBoard } from './progress-board.ts'
-import { ProgressWriter, type SinkTime } from './progress-writer.ts'
+import { ProgressWriter, type SinkTime, IntermediateWriter } from './progress-writer.ts'
 import { RepartitionInput } from './repartition-input.ts'
 import { SourceInput } from './source-input.ts'
 import { type TimedInput } from './timed-input.ts'

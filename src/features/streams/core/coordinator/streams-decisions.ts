@@ -25,12 +25,7 @@ import {
   areSamePartitions,
   noPartitions,
 } from '../../../../log/coordinators/core/group/topic-partitions.ts'
-import {
-  type GroupDecision,
-  hasMembers,
-  rejectReservedId,
-} from '../../../../log/coordinators/core/group/view.ts'
-import { rejectMemberWithoutMarkers } from './marker-fence.ts'
+import { type GroupDecision, hasMembers, rejectReservedId, type GroupsView } from '../../../../log/coordinators/core/group/view.ts'
 import { type TopologyPlan } from './plan-topology.ts'
 import { type StreamsMemberMetadata, type StreamsRecord } from './records.ts'
 import { recoveryLagMax, StreamsDraft } from './streams-draft.ts'
@@ -42,6 +37,10 @@ import {
 } from './streams-group.ts'
 import { fromTaskSets, toTaskSets } from './tasks.ts'
 import { type StreamsView } from './store-reports.ts'
+import { mayPrecedeMarkers } from '../topology/time/input-report.ts'
+import { memberTimeOf } from '../topology/time/member-time.ts'
+
+
 
 /** The first heartbeat creates the group. It can replace a group of another type only if that group is empty. */
 export function decideStreamsGroupHeartbeat(
@@ -253,4 +252,24 @@ function statusesOf(
     statuses.push({ type: 'shutdown-application', detail })
   }
   return statuses
+}
+
+/** Keeps a Streams process that predates watermarks out of a group whose repartition topics hold progress markers. */
+function rejectMemberWithoutMarkers(
+  { groups }: GroupsView,
+  request: { readonly groupId: string; readonly memberId: string; readonly memberEpoch: number },
+): Rejection | undefined {
+  const { groupId, memberId, memberEpoch } = request
+  if (memberEpoch !== joiningEpoch || memberTimeOf(memberId) !== undefined) return undefined
+  const group = groups.group(groupId)
+  const ids = group === undefined || group.type === 'classic' ? [] : [...group.members.keys()]
+  // The members write markers before their first commit.
+  const isWriting = ids.length > 0 && ids.every((id) => memberTimeOf(id) === 'markers')
+  if (
+    !isWriting &&
+    ![...groups.offsets(groupId)].some(({ metadata }) => mayPrecedeMarkers(metadata))
+  )
+    return undefined
+  const message = `Application ${groupId} uses watermarks, whose markers this version would read as records. Upgrade this instance. To downgrade, first run the newer version with time: 'stream-time' until its lag is 0.`
+  return reject('INVALID_REQUEST', message)
 }

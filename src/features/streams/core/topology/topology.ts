@@ -2,7 +2,6 @@
  * A built topology: the validated graph, split into subtopologies at its repartition topics. Each subtopology runs as
  * one task per partition. A topology holds no state, so any number of tasks can share it.
  */
-import { describeAsText, describeAsMermaid } from './describe.ts'
 import { type CopartitionGroup, type Graph, type GraphNode, type InternalTopic } from './graph.ts'
 import { explicitCounts, checkCopartitioning } from './partitions.ts'
 import { type SerdePair, type StoreSpec } from './stores/store.ts'
@@ -19,6 +18,14 @@ export interface Subtopology {
   /** The subtopology's state stores. Each has a changelog, named by `changelogTopic`. */
   readonly stores: readonly StoreSpec[]
 }
+
+
+interface DescribedSubtopology {
+  /** Negative for the subtopology of the global tables. */
+  readonly id: number
+  readonly nodes: readonly GraphNode[]
+}
+
 
 /** A validated graph of operators, returned by `StreamsBuilder.build`. It holds no state. */
 export class Topology {
@@ -154,4 +161,62 @@ function checkUniqueStoreNames(nodes: readonly GraphNode[]): void {
       }
     }
   }
+}
+
+/** Similar to `Topology#describe` in Kafka Streams. */
+function describeAsText(subtopologies: readonly DescribedSubtopology[]): string {
+  return subtopologies.map(describeSubtopology).join('\n')
+}
+
+function titleOf({ id }: DescribedSubtopology): string {
+  return id < 0 ? 'Global tables' : `Subtopology ${id}`
+}
+
+function describeSubtopology(subtopology: DescribedSubtopology): string {
+  const lines = subtopology.nodes.map((node) => {
+    const stores = node.stores().map(({ name }) => name)
+    const storeList = stores.length === 0 ? '' : ` (stores: ${stores.join(', ')})`
+    const children = node.children.map(({ name }) => name)
+    const next = children.length === 0 ? '' : ` → ${children.join(', ')}`
+    return `  ${node.name}${topicOf(node)}${storeList}${next}\n`
+  })
+  return `${titleOf(subtopology)}\n${lines.join('')}`
+}
+
+function topicOf({ role }: GraphNode): string {
+  if (role.type === 'source') return ` reads ${role.topic}`
+  if (role.type === 'sink') return ` writes ${role.topic ?? 'a topic chosen by the record'}`
+  return ''
+}
+
+/** Renders a Mermaid flowchart with topics as rounded nodes, stores as cylinders and operators as boxes. */
+function describeAsMermaid(subtopologies: readonly DescribedSubtopology[]): string {
+  const ids = new Map<string, string>()
+  const idOf = (kind: string, name: string): string => {
+    const key = `${kind}:${name}`
+    return ids.getOrInsertComputed(key, () => `${kind}${ids.size}`)
+  }
+  const lines = ['flowchart TD']
+  const outside = new Set<string>()
+  for (const subtopology of subtopologies) {
+    lines.push(
+      `  subgraph ${subtopology.id < 0 ? 'globals' : `part${subtopology.id}`}["${titleOf(subtopology)}"]`,
+    )
+    for (const node of subtopology.nodes) {
+      const id = idOf('n', node.name)
+      lines.push(`    ${id}["${node.name}"]`)
+      for (const store of node.stores()) {
+        lines.push(`    ${id} --- ${idOf('s', store.name)}[("${store.name}")]`)
+      }
+      for (const child of node.children) lines.push(`    ${id} --> ${idOf('n', child.name)}`)
+      const { role } = node
+      if (role.type === 'operator') continue
+      const topic = role.topic ?? 'chosen by the record'
+      const topicId = idOf('t', topic)
+      outside.add(`  ${topicId}(["${topic}"])`)
+      outside.add(role.type === 'source' ? `  ${topicId} --> ${id}` : `  ${id} --> ${topicId}`)
+    }
+    lines.push('  end')
+  }
+  return `${[...lines, ...outside].join('\n')}\n`
 }

@@ -3,8 +3,7 @@ import { MalformedBytesError } from '../../../../base/bytes.ts'
 import { type AvroInput, type AvroOutput } from '../../../schemas/core/avro/binary.ts'
 import { type Partitioning } from '../rows/partitioning.ts'
 import { type ColumnMetrics } from '../rows/requests.ts'
-import { schemaToJson } from '../schema-json.ts'
-import { type TableSchema } from '../schema.ts'
+import { type TableSchema, schemaToJson } from '../schema.ts'
 import {
   avroRecord,
   optionalField,

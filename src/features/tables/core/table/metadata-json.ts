@@ -1,8 +1,7 @@
 /** Converts table metadata to and from Iceberg's metadata file, in format version 2. The round trip is exact. */
 import { MalformedBytesError } from '../../../../base/bytes.ts'
 import { epoch, offset, topicId } from '../../../../base/id.ts'
-import { schemaFromJson, schemaToJson } from '../schema-json.ts'
-import { lastColumnId } from '../schema.ts'
+import { lastColumnId, schemaFromJson, schemaToJson } from '../schema.ts'
 import { pathOfUrl } from './layout.ts'
 import { partitionFieldIdOf, partitionFieldsOf, partitionings, specIdOf } from './partition-spec.ts'
 import {

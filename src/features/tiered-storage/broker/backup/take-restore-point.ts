@@ -5,25 +5,18 @@
 import { assert, present } from '../../../../base/assert.ts'
 import { type NodeId } from '../../../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../../core/api/backup.ts'
-import { type CutStep, cutSteps, findUncovered } from '../../core/backup/cut.ts'
+import { type CutStep, cutSteps, findUncovered, skippedBy } from '../../core/backup/cut.ts'
 import { encodeDocument } from '../../core/backup/json-codec.ts'
-import { describeGaps } from '../../core/backup/partial-point.ts'
-import { credentialsOf, groupsDocument, pointDocumentOf } from '../../core/backup/restore-point.ts'
-import {
-  assertNextHead,
-  nextSequence,
-  type PointEntry,
-  pointEntryOf,
-} from '../../core/backup/series.ts'
-import { parseBackupTopics } from '../../core/settings/backup-topics.ts'
+import { describeGaps, leaderlessPartitions, type Outage, planGaps, lastPointsOf, withGroupNames, withLastPoints } from '../../core/backup/partial-point.ts'
+import { credentialsOf, groupsDocument, pointDocumentOf, hasUserTopics, type PointGaps, type GroupsDocument, pointDocument } from '../../core/backup/restore-point.ts'
+import { assertNextHead, nextSequence, type PointEntry, pointEntryOf, withNeededPoints, withPoint } from '../../core/backup/series.ts'
 import { dynamicSetting } from '../../../../config/effective-config.ts'
-import { encryptionKeyLengthMin } from '../../core/settings/backup-settings.ts'
-import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
+import { encryptionKeyLengthMin, parseBackupTopics } from '../../core/settings/backup-settings.ts'
+import { type MetadataImage, type TopicImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { type SeriesHead, type StoredSeries } from '../tiered/stored-series.ts'
-import { AttemptFailure, type BackupDeps, requireStore } from './backup-deps.ts'
-import { CutScope } from './cut-scope.ts'
-import { nextPoints, withHistory } from './series-history.ts'
+import { AttemptFailure, type BackupDeps, requireStore, unlessDamaged } from './backup-deps.ts'
+import { type CutTopics, cutTopics } from '../../core/backup/selection.ts'
 
 type Uploaded = NonNullable<BackupStepResponse['uploaded']>
 
@@ -33,6 +26,10 @@ const pollRetryMs = 1000
 const lostPollCountMax = 3
 /** A log entry names at most this many gaps. */
 const gapCountMax = 10
+
+
+
+
 
 /**
  * Returns the restore points of the new head. Rejects with `AttemptFailure` or `ObjectStoreFault`. Without
@@ -180,5 +177,109 @@ function encryptedCredentials(
     return ports.cipher.encrypt(key, encodeDocument(credentialsOf(image)))
   const reason = `Set backup.encryption.key to at least ${encryptionKeyLengthMin} random characters on all nodes to back up the credentials of users.`
   ports.telemetry.log('warn', 'backup-omits-credentials', { userCount: image.users.size, reason })
+  return undefined
+}
+
+/**
+ * Tracks what one attempt includes and leaves out, as the brokers' responses arrive. The constructor and every update
+ * throw `AttemptFailure` if the cut has gaps that the attempt may not have.
+ */
+class CutScope {
+  /** The selected topics, including those in `gaps`. */
+  topics: CutTopics = { copied: [], coordinators: [] }
+  gaps: PointGaps | undefined
+  readonly #matches: (name: string) => boolean
+  readonly #allowsPartial: boolean
+  #image: MetadataImage
+  #outage: Outage
+
+  constructor(image: MetadataImage, matches: (name: string) => boolean, allowsPartial: boolean) {
+    this.#image = image
+    this.#matches = matches
+    this.#allowsPartial = allowsPartial
+    this.#outage = { unavailable: leaderlessPartitions(image) }
+    this.update(image, {})
+  }
+
+  /** An attempt that must be complete ignores these, because most are ready by the time their end offset is read. */
+  addUnready(unready: Outage['unavailable']): void {
+    if (unready.length === 0 || !this.#allowsPartial) return
+    this.update(this.#image, { unavailable: [...this.#outage.unavailable, ...unready] })
+  }
+
+  update(image: MetadataImage, learned: Partial<Outage>): void {
+    const before = this.gaps
+    this.#image = image
+    this.#outage = { ...this.#outage, ...learned }
+    this.topics = cutTopics(image, this.#matches)
+    this.gaps = planGaps(image, this.topics, this.#outage)
+    // Brokers may have skipped a topic that a newer image no longer ties to a gap. They have not covered it.
+    const included = new Set(this.included().map(({ id }) => id))
+    if (before?.topics.some(({ id }) => included.has(id)) === true)
+      throw new AttemptFailure('the topics have changed during a partial restore point')
+    if (this.gaps === undefined) return
+    const { reason = '' } = this.gaps.topics[0] ?? this.gaps.coordinators[0] ?? {}
+    if (!this.#allowsPartial) throw new AttemptFailure(reason)
+    if (
+      hasUserTopics({ topics: this.topics.copied }) &&
+      !hasUserTopics({ topics: this.included() })
+    )
+      throw new AttemptFailure(`no selected topic can be backed up, because ${reason}`)
+  }
+
+  included(): readonly TopicImage[] {
+    const missing = new Set(this.gaps?.topics.map(({ id }) => id))
+    return this.topics.copied.filter(({ id }) => !missing.has(id))
+  }
+
+  skipped(): ReturnType<typeof skippedBy> {
+    return skippedBy(this.#image, this.#outage, this.gaps)
+  }
+}
+
+/**
+ * Adds to a partial restore point where the missing topics can be found, and which groups the missing shards had. Skips
+ * corrupt documents.
+ */
+async function withHistory(
+  series: StoredSeries,
+  points: readonly PointEntry[],
+  gaps: PointGaps,
+): Promise<PointGaps> {
+  const located = withLastPoints(gaps, await newestReadable(series, points))
+  if (gaps.coordinators.length === 0) return located
+  const complete = await newestReadable(
+    series,
+    points.filter(({ isPartial }) => !isPartial),
+  )
+  const reads = (complete?.document.groups ?? []).map(async (name) =>
+    unlessDamaged(series.read(groupsDocument, name)),
+  )
+  const groups = (await Promise.all(reads)).flatMap((one): GroupsDocument | [] => one ?? [])
+  return withGroupNames(located, groups)
+}
+
+/** Returns the restore points of the next head. Nothing expires while it is unknown what the oldest one needs. */
+async function nextPoints(
+  series: StoredSeries,
+  points: readonly PointEntry[],
+  { added, keepFromMs }: { readonly added: PointEntry; readonly keepFromMs: number },
+): Promise<readonly PointEntry[]> {
+  const retained = withPoint(points, added, keepFromMs)
+  const [oldest = added] = retained
+  if (!oldest.isPartial) return retained
+  const document = await unlessDamaged(series.read(pointDocument, oldest.name))
+  if (document === undefined) return [...points, added]
+  return withNeededPoints(points, retained, lastPointsOf(document))
+}
+
+async function newestReadable(
+  series: StoredSeries,
+  points: readonly PointEntry[],
+): Promise<Parameters<typeof withLastPoints>[1]> {
+  for (const { name } of points.toReversed()) {
+    const document = await unlessDamaged(series.read(pointDocument, name))
+    if (document !== undefined) return { name, document }
+  }
   return undefined
 }

@@ -8,7 +8,9 @@ import { type Clock } from '../../../../ports/clock.ts'
 import { type Entropy } from '../../../../ports/entropy.ts'
 import { type ByteRange, type ObjectStore } from '../../ports/object-store.ts'
 import { ObjectStoreFault } from '../../../../ports/fault.ts'
-import { withStoreRetries } from './store-retries.ts'
+import { type Ports } from '../../../../ports/ports.ts'
+import { Backoff } from '../../../../runtime/backoff.ts'
+import { sleep } from '../../../../runtime/sleep.ts'
 
 export interface BucketOptions {
   readonly store: ObjectStore
@@ -30,6 +32,24 @@ type Decode<T> = (bytes: Uint8Array) => T
  * bytes.
  */
 const corruptReadCountMin = 3
+
+
+/** Outlasts a minute of throttling, which S3 applies while it scales a prefix. */
+const budgetMsDefault = 90_000
+/** For a caller that has its own retries, or that a user waits for, and for a fault that needs an operator. */
+export const briefBudgetMs = 1500
+
+/** A request that times out may use up the budget alone. */
+const attemptCountMin = 3
+const backoffOptions = { initialMs: 100, maxMs: 5000 }
+
+interface StoreRetryOptions extends Pick<Ports, 'clock' | 'entropy'> {
+  /** Ends the retries. */
+  readonly signal: AbortSignal
+  /** No attempt begins later than this after the first one. */
+  readonly budgetMs?: number | undefined
+}
+
 
 export class Bucket {
   readonly url: string
@@ -176,4 +196,28 @@ export class Bucket {
       this.#inFlight.delete(cancel)
     }
   }
+}
+
+/**
+ * Repeats `work` while it rejects with a transient `ObjectStoreFault`. Backups and restores would otherwise start over
+ * after one failure.
+ */
+async function withStoreRetries<T>(
+  { clock, entropy, signal, budgetMs = budgetMsDefault }: StoreRetryOptions,
+  work: () => Promise<T>,
+): Promise<T> {
+  const backoff = new Backoff(backoffOptions, entropy)
+  const startMs = clock.nowMs()
+  for (;;)
+    try {
+      return await work()
+    } catch (cause) {
+      if (!(cause instanceof ObjectStoreFault) || cause.code !== 'failed') throw cause
+      const delayMs = backoff.nextMs()
+      const limitMs = cause.needsOperator ? Math.min(budgetMs, briefBudgetMs) : budgetMs
+      const isSpent =
+        backoff.failureCount >= attemptCountMin && clock.nowMs() + delayMs - startMs > limitMs
+      if (isSpent || signal.aborted) throw cause
+      await sleep(clock, delayMs, signal)
+    }
 }

@@ -3,27 +3,29 @@
  * each tiered replica, schedules the background work and reports the store's health. A broker without
  * `remote.log.storage.url` uses `missing-store.ts` instead.
  */
-import { dynamicSetting } from '../../../../config/effective-config.ts'
+import { dynamicSetting, clusterResource } from '../../../../config/effective-config.ts'
 import { isStoreRequired } from '../../core/settings/store-marks.ts'
 import { type ObjectStoreState } from '../../../../protocol/core/api/log-directories.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { bytesOf } from '../../core/tiered/manifest.ts'
-import { storeGeneration, tierPolicy } from '../../core/tiered/policy.ts'
+import { storeGeneration, tierPolicy, isLowestBroker } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../../../../ports/fault.ts'
-import { Semaphore } from '../../../../runtime/semaphore.ts'
+import { Semaphore, mapBounded } from '../../../../runtime/semaphore.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { Throttle } from '../../../../runtime/throttle.ts'
 import { Bucket } from './bucket.ts'
-import { DeletedTopicCleaner } from './deleted-topic-cleaner.ts'
-import { GroupBackup, type GroupRevisions, type OffsetsByShard } from './group-backup.ts'
-import { InventoryBackup, type ShareGroupIds } from './inventory-backup.ts'
+import { InventoryBackup, type ShareGroupIds, GroupBackup, type GroupRevisions, type OffsetsByShard, type ChangedSchemas, SchemaBackup } from './inventory-backup.ts'
 import { type UntieredState } from './manifest-store.ts'
 import { TieredPartition, type TierProblem } from './tiered-partition.ts'
 import { ReadCache } from './read-cache.ts'
-import { type ChangedSchemas, SchemaBackup } from './schema-backup.ts'
 import { type StoreCheck } from './store-check.ts'
 import { type TierDeps, type TierBrokerDeps, type Transfer } from './tier-deps.ts'
+import { Ages } from '../../../../base/ages.ts'
+import { isUuid, topicId as topicIdOf } from '../../../../base/id.ts'
+import { deletedTopicPrefix } from '../../core/settings/remote-settings.ts'
+import { decodeDeletion, encodeDeletion } from '../../core/tiered/documents.ts'
+import { deletionMarkerName, manifestName, topicPrefix } from '../../core/tiered/keys.ts'
 
 /** The inputs of the tasks that concern the entire broker instead of one partition. */
 export interface BrokerTaskDeps {
@@ -61,6 +63,10 @@ const growthSampleMs = 5000
 const growthWindowMs = 300_000
 /** The fraction of the cache that is reserved for indexes. */
 const indexCacheFraction = 1 / 16
+
+
+const deleteConcurrencyMax = 8
+
 
 export class RemoteLogManager {
   readonly #deps: TierDeps
@@ -340,4 +346,83 @@ function measureGrowth(entry: ReplicaEntry, { log }: HostedPartition, nowMs: num
     perSecond += weight * (((bytes - previous.bytes) * 1000) / elapsedMs - perSecond)
   }
   entry.growth = { atMs: nowMs, bytes, perSecond }
+}
+
+/**
+ * Deletes the objects of a deleted topic, `remote.log.keep.after.delete.ms` after the deletion. Such a topic has no
+ * leaders, so the serving broker with the lowest ID does this. It is harmless if two brokers do it at once.
+ *
+ * Invariant: only topics that the metadata marks as deleted are purged, never unknown ones. So a cluster recreated on
+ * the same bucket, even with the same ID, leaves the old cluster's backups intact.
+ */
+class DeletedTopicCleaner {
+  readonly #deps: TierDeps
+  readonly #removeConfig: (key: string) => Promise<void>
+  readonly #ages = new Ages()
+  /** The times in the bucket's deletion markers, by topic ID. */
+  readonly #deletedAtMs = new Map<string, number>()
+
+  /** `removeConfig` requests that the controller remove a cluster config. */
+  constructor(deps: TierDeps, removeConfig: (key: string) => Promise<void>) {
+    this.#deps = deps
+    this.#removeConfig = removeConfig
+  }
+
+  /** Rejects with `ObjectStoreFault`. */
+  async runOnce(): Promise<void> {
+    const { nodeConfig, clusterId, time, ports } = this.#deps
+    const image = this.#deps.image()
+    const configs = image.configs.get(clusterResource) ?? {}
+    for (const topicId of this.#deletedAtMs.keys())
+      if (configs[deletedTopicPrefix + topicId] === undefined) this.#deletedAtMs.delete(topicId)
+    if (!isLowestBroker(image, nodeConfig.nodeId)) return
+    const keepMs = (): number =>
+      dynamicSetting(this.#deps.image(), nodeConfig, 'remote.log.keep.after.delete.ms')
+    for (const [key, topic] of Object.entries(configs)) {
+      const topicId = key.slice(deletedTopicPrefix.length)
+      if (!key.startsWith(deletedTopicPrefix) || !isUuid(topicId)) continue
+      // A topic that disabled tiered storage also has such a config, but its leaders delete its objects.
+      if (image.topics.has(topicIdOf(topicId))) continue
+      const prefix = topicPrefix({ clusterId, topicId })
+      const atMs = this.#deletedAtMs.get(topicId) ?? (await this.#ensureDeletionMarker(prefix))
+      if (atMs === undefined) continue
+      this.#deletedAtMs.set(topicId, atMs)
+      const ageMs = this.#ages.at(time.now())(topicId, atMs)
+      if (ageMs < keepMs()) continue
+      if (!(await this.#deps.confirmConfigs()) || ageMs < keepMs()) return
+      // An unmounted store has nothing to remove, and the objects would stay once it returns.
+      const storedAtMs = await this.#ensureDeletionMarker(prefix)
+      this.#deletedAtMs.set(topicId, storedAtMs ?? atMs)
+      if (storedAtMs !== atMs) continue
+      await this.#removeAll(prefix)
+      ports.telemetry.log('info', 'deleted-topic-removed', { topic, topicId })
+      await this.#removeConfig(key)
+    }
+    this.#ages.sweep()
+  }
+
+  /**
+   * Returns the time in the topic's deletion marker, and writes the marker if there is none. Returns undefined if
+   * another broker wrote it first.
+   */
+  async #ensureDeletionMarker(prefix: string): Promise<number | undefined> {
+    const { bucket, ports } = this.#deps
+    const found = await bucket.get(prefix + deletionMarkerName, decodeDeletion)
+    if (found !== undefined) return found.value
+    const atMs = ports.clock.wallMs()
+    const version = await bucket.swap(prefix + deletionMarkerName, encodeDeletion(atMs))
+    return version === undefined ? undefined : atMs
+  }
+
+  /** Manifests are deleted first, so that none references a missing object. The deletion marker is deleted last. */
+  async #removeAll(prefix: string): Promise<void> {
+    const { bucket } = this.#deps
+    const directories = (await bucket.list(prefix)).filter((name) => name.endsWith('/'))
+    for (const directory of directories) await bucket.remove(prefix + directory + manifestName)
+    for (const directory of directories)
+      await mapBounded(deleteConcurrencyMax, await bucket.list(prefix + directory), async (name) =>
+        bucket.remove(prefix + directory + name),
+      )
+    await bucket.remove(prefix + deletionMarkerName)
+  }
 }

@@ -8,6 +8,10 @@ import { type ObjectStore } from '../../ports/object-store.ts'
 import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { type Ports } from '../../../../ports/ports.ts'
 import { Bucket } from './bucket.ts'
+import { hasException } from '../../../../config/security-policy.ts'
+import { type Settings } from '../../../../config/settings.ts'
+import { type NodeIdentity, throwIfShared } from '../../../../node/directories.ts'
+import { StartFailure } from '../../../../node/start-failure.ts'
 
 interface CheckingNode {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
@@ -18,6 +22,8 @@ interface CheckingNode {
 /** The timeout of each request at startup. A broker must be able to start while its store is unavailable. */
 const startTimeoutMs = 3000
 const probeRange = { position: 100, length: 1024 }
+
+
 
 export class StoreCheck {
   readonly store: ObjectStore
@@ -105,5 +111,27 @@ async function checkReads(bucket: Bucket, key: string): Promise<string | undefin
   } catch (cause) {
     if (cause instanceof ObjectStoreFault && cause.code !== 'failed') return cause.message
     throw cause
+  }
+}
+
+/**
+ * Opens and probes a broker's object store at node startup. Throws `StartFailure` if the store is unusable, but not if
+ * it is merely unreachable.
+ */
+export async function openStoreCheck(
+  ports: Ports,
+  settings: Settings,
+  identity: NodeIdentity,
+): Promise<StoreCheck> {
+  try {
+    const store = await ports.openObjectStore?.(settings)
+    if (store === undefined) throw new ObjectStoreFault('This kind of node has no object store')
+    if (!hasException(settings, 'shared-directories'))
+      throwIfShared(settings, await store.makePrivate?.(`${identity.clusterId}/`))
+    return await StoreCheck.atStart(store, { ports, ...identity })
+  } catch (cause) {
+    if (!(cause instanceof ObjectStoreFault)) throw cause
+    const message = `Setting remote.log.storage.url cannot be used. ${cause.message}.`
+    throw new StartFailure('INVALID_CONFIG', message, { cause })
   }
 }

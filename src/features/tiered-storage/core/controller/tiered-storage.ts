@@ -1,27 +1,23 @@
 /**
  * Validates tiered storage configs as Kafka does (KIP-405, KIP-950), and records which topics may have left objects
  * behind. A cluster without an object store accepts and ignores these configs, because tools copy topics with all their
- * configs.
+ * configs. It also validates the backup configs, and keeps store marks (`settings/store-marks.ts`) from going back, and
+ * from outliving their topic or series.
  */
-import { type TopicId } from '../../../../base/id.ts'
+import { type TopicId, isUuid, topicId } from '../../../../base/id.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
-import {
-  clusterResource,
-  dynamicSetting,
-  topicResource,
-} from '../../../../config/effective-config.ts'
-import { isStoreRequired } from '../settings/store-marks.ts'
-import { deletedTopicPrefix, generationPrefix } from '../settings/remote-settings.ts'
+import { clusterResource, dynamicSetting, topicResource } from '../../../../config/effective-config.ts'
+import { isStoreRequired, markLevel, type StoreKind, storeMarkKey, storeMarkOf } from '../settings/store-marks.ts'
+import { deletedTopicPrefix, generationPrefix, storeMarkPrefix } from '../settings/remote-settings.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type ConfigRecord } from '../../../../cluster/metadata/core/records/config.ts'
-import { rejectBackupConfigs } from './backup.ts'
-import { removeMarks, endedSeriesRecords, isOutdatedMark } from './store-marks.ts'
 import {
   type ConfigView,
   type ResourceChange,
   type TopicChange,
 } from '../../../../cluster/controller/core/feature-rules.ts'
 import { type ControllerFeature } from '../../../../cluster/controller/core/controller-feature.ts'
+import { seriesKey } from '../settings/backup-settings.ts'
 
 const enable = 'remote.storage.enable'
 const deleteOnDisable = 'remote.log.delete.on.disable'
@@ -34,6 +30,10 @@ export const tieredController: ControllerFeature = {
   onConfigs: endedSeriesRecords,
   onDeletion: deletedTopicRecords,
 }
+
+
+
+
 
 /** The controller's configuration file may lack the URL that the brokers have. */
 function hasObjectStore({ image, nodeConfig }: ConfigView): boolean {
@@ -150,4 +150,59 @@ function tieringToggleRecords(
   }
   const isUsed = hasObjectStore({ image, nodeConfig })
   return isUsed ? [{ ...record, value: name }, ...removeMarks(image, ['tiered'], id)] : []
+}
+
+/** Validates changes to the cluster's backup configs. */
+function rejectBackupConfigs(
+  image: MetadataImage,
+  records: readonly ConfigRecord[],
+): Rejection | undefined {
+  const setsSeries = records.some(({ key, value = '' }) => key === seriesKey && value !== '')
+  // The first value stays, so that a delayed request from another broker cannot abandon a series.
+  const isSet = isUuid(image.configs.get(clusterResource)?.[seriesKey] ?? '')
+  if (!setsSeries || !isSet) return undefined
+  const message = `${seriesKey} is set by the brokers. To start a new series of restore points, unset it.`
+  return reject('INVALID_CONFIG', message)
+}
+
+/**
+ * Whether a change sets a mark that events have overtaken. It succeeds without effect, because brokers send many at
+ * once.
+ */
+function isOutdatedMark(image: MetadataImage, key: string, value: string): boolean {
+  if (!key.startsWith(storeMarkPrefix)) return false
+  if (markLevel(value) <= markLevel(storeMarkOf(image, key))) return true
+  const [kind, id = ''] = key.slice(storeMarkPrefix.length).split('.')
+  if (kind === 'series') return id !== seriesIdOf(image)
+  const topic = isUuid(id) ? image.topics.get(topicId(id)) : undefined
+  if (topic === undefined) return true
+  return (
+    kind === 'tiered' &&
+    image.configs.get(topicResource(topic.name))?.['remote.storage.enable'] !== 'true'
+  )
+}
+
+function removeMarks(
+  image: MetadataImage,
+  kinds: readonly StoreKind[],
+  id: string,
+): readonly ConfigRecord[] {
+  const prefixes = kinds.map((kind) => `${storeMarkKey(kind, id)}.`)
+  return Object.keys(image.configs.get(clusterResource) ?? {})
+    .filter((key) => prefixes.some((prefix) => `${key}.`.startsWith(prefix)))
+    .map((key) => ({ type: 'config', resource: clusterResource, key }))
+}
+
+/** Removes the mark of a series that `records` end. */
+function endedSeriesRecords(
+  image: MetadataImage,
+  records: readonly ConfigRecord[],
+): readonly ConfigRecord[] {
+  return records.some(({ key }) => key === seriesKey)
+    ? removeMarks(image, ['series'], seriesIdOf(image))
+    : []
+}
+
+function seriesIdOf({ configs }: MetadataImage): string {
+  return configs.get(clusterResource)?.[seriesKey] ?? ''
 }

@@ -1,20 +1,23 @@
-/** Decides whether restore points protect the cluster, and whether a restore is unfinished. */
+/**
+ * The health checks of this feature: whether uploads work, whether restore points protect the cluster, and whether a
+ * restore is unfinished.
+ */
 import { type DutyHealth } from '../../../../protocol/core/api/health.ts'
 import { isInternalTopic, schemasTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type PointDocument } from '../backup/restore-point.ts'
 import { cutTopics } from '../backup/selection.ts'
-import { parseBackupTopics } from '../settings/backup-topics.ts'
 import {
   clusterResource,
   dynamicSetting,
   type NodeConfigContext,
   topicResource,
 } from '../../../../config/effective-config.ts'
-import { clusterRestoreKey } from '../settings/backup-settings.ts'
+import { clusterRestoreKey, parseBackupTopics } from '../settings/backup-settings.ts'
 import { restoreKey } from '../../../../config/record-origins.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { isLowestBroker } from '../tiered/policy.ts'
 import { dutyReport, type Symptom } from '../../../../cluster/health/core/duty-report.ts'
+import { type ObjectStoreState } from '../../../../protocol/core/api/log-directories.ts'
 
 /** What a restore point contains, without the records' locations. */
 export interface PointContents {
@@ -44,6 +47,10 @@ const staleIntervalCount = 3
 const staleMsMin = 10_000
 /** Any leader change fails one attempt. It counts only if it is repeated, or has lasted this long. */
 const singleFailureMsMax = 30_000
+
+
+const uploadLagMsMax = 30 * 60_000
+
 
 export function pointContentsOf({
   topics,
@@ -124,4 +131,20 @@ export function restoreHealth(image: MetadataImage): DutyHealth | undefined {
 /** Every restore point has the schemas, whatever `backup.topics` selects. */
 function isUserTopic(name: string): boolean {
   return !isInternalTopic(name) && name !== schemasTopic
+}
+
+/**
+ * Decides whether a broker's uploads to tiered storage work. `states` has one entry per log directory. Returns
+ * undefined if the broker neither has nor needs an object store.
+ */
+export function uploadHealth(
+  states: readonly ObjectStoreState[],
+  uploadLagMs: number,
+): DutyHealth | undefined {
+  if (states.length === 0) return undefined
+  const symptoms = states.flatMap(({ problem: detail }): readonly Symptom<'object-store'>[] =>
+    detail === undefined ? [] : [{ condition: 'failing', detail }],
+  )
+  if (uploadLagMs > uploadLagMsMax) symptoms.push({ condition: 'behind', durationMs: uploadLagMs })
+  return dutyReport('object-store', symptoms)
 }

@@ -1,7 +1,7 @@
 /** Settings of whole-cluster backups. `features/tiered-storage/core/backup` interprets them. */
 import { int, secret, text } from '../../../../config/define.ts'
 import { formats } from '../../../../config/formats.ts'
-import { parseBackupTopics } from './backup-topics.ts'
+import { type ParsedPattern, parseTopicPattern } from '../../../../base/topic-pattern.ts'
 
 /** The cluster config that names the directory of this cluster's restore points. */
 export const seriesKey = 'backup.series.id'
@@ -57,7 +57,21 @@ export const backupSettings = {
   ),
 } as const
 
+
+const topicAlphabet = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-'
+
+
 /** Whether a cluster config is state of this cluster's backups, which must never be copied to another cluster. */
 export function isBackupStateKey(key: string): boolean {
   return key === seriesKey || key === clusterRestoreKey
+}
+
+/**
+ * Parses the setting `backup.topics`, both to validate it and to apply it. Also rejects a pattern that no topic name
+ * can match, such as a comma-separated list.
+ */
+export function parseBackupTopics(value: string): ParsedPattern {
+  const parsed = parseTopicPattern(value)
+  if (!parsed.ok || parsed.canMatch(topicAlphabet)) return parsed
+  return { ok: false, message: `No topic name can match the pattern ${value.slice(0, 100)}.` }
 }

@@ -1,6 +1,6 @@
 /** Tests that one principal can neither use up what schedules share nor bypass its produce quota with them. */
 import { expect, test, vi } from 'vitest'
-import { SenderCounts } from '../../../../../src/features/queues/core/schedule/sender-counts.ts'
+import { SenderCounts } from '../../../../../src/features/queues/core/schedule/schedule.ts'
 import { acl, onSchedule, secured } from './schedule-fixture.ts'
 
 const daily = { everyMs: 86_400_000, value: 'x' }

@@ -20,7 +20,7 @@ import {
   type OpenPoint,
   openPoint,
 } from '../../../../sim/scenarios/backup/point-checker.ts'
-import { frozenStore } from '../../../../../src/features/tiered-storage/sim/frozen-store.ts'
+import { frozenStore } from '../../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { onCluster } from '../../../client/cluster-fixture.ts'
 import { storeSettings, TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
 import { cluster, enableBackups, newestSequence, nextPoint } from './point-fixture.ts'

@@ -4,7 +4,7 @@ import {
   headName,
 } from '../../../../../src/features/tiered-storage/core/backup/series.ts'
 import { type OpenPoint, openPoint } from '../../../../sim/scenarios/backup/point-checker.ts'
-import { frozenStore } from '../../../../../src/features/tiered-storage/sim/frozen-store.ts'
+import { frozenStore } from '../../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { type TieredFixture } from '../tiered/tiered-fixture.ts'
 
 export const cluster = { type: 'cluster', name: '' } as const

@@ -10,7 +10,7 @@ import { referencedNames } from '../../../../../src/features/tiered-storage/core
 import { Node } from '../../../../../src/node/node.ts'
 import { Semaphore } from '../../../../../src/runtime/semaphore.ts'
 import { Bucket } from '../../../../../src/features/tiered-storage/broker/tiered/bucket.ts'
-import { Sweeper } from '../../../../../src/features/tiered-storage/broker/tiered/sweeper.ts'
+import { Sweeper } from '../../../../../src/features/tiered-storage/broker/tiered/tier-maintenance.ts'
 import { numbers, withTieredCluster, type TieredFixture } from './tiered-fixture.ts'
 import { nodeFeatures } from '../../../../../src/features/node.ts'
 

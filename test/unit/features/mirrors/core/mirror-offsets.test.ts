@@ -1,6 +1,6 @@
 /** Tests when an offset from a mirror's source cluster replaces the locally committed offset. */
 import { expect, test } from 'vitest'
-import { acceptsMirroredOffset } from '../../../../../src/features/mirrors/core/mirror-offsets.ts'
+import { acceptsMirroredOffset } from '../../../../../src/features/mirrors/core/group-offsets.ts'
 
 test.each([
   ['a new group', undefined, 5, true],

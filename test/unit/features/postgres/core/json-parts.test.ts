@@ -1,7 +1,7 @@
 /** The splitter against `JSON.parse`. */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { jsonFields } from '../../../../../src/features/postgres/core/json-parts.ts'
+import { jsonFields } from '../../../../../src/features/postgres/core/values.ts'
 
 test('the fields of an object parse to its values, with any indentation', async () => {
   await fc.assert(

@@ -21,7 +21,7 @@ import { type TopicImage } from '../../../../../src/cluster/metadata/core/image/
 import { idOf } from '../../../../golden/controller/controller-harness.ts'
 import { streamsRules } from '../../../../../src/features/streams/core/coordinator/streams-rules.ts'
 import { shareRules } from '../../../../../src/features/queues/core/coordinator/share-decisions.ts'
-import { applyMirrorRules } from '../../../../../src/features/mirrors/core/mirror-offsets.ts'
+import { applyMirrorRules } from '../../../../../src/features/mirrors/core/group-offsets.ts'
 import { rulesLookup } from '../../../../../src/log/coordinators/core/group/consumer/consumer-rules.ts'
 import { groupRecordCodec } from '../../../../../src/log/coordinators/core/group/record-codec.ts'
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { type TopicNames } from '../../../../../src/protocol/core/api/topic-names.ts'
 import { kafkaApis } from '../../../../../src/protocol/kafka/core/apis/table.ts'
 import { topicIdOf } from '../../../log/coordinators/core/coordinator-fixture.ts'
-import { ShareSessions } from '../../../../../src/features/queues/core/kafka/share-sessions.ts'
+import { ShareSessions } from '../../../../../src/features/queues/core/kafka/share-fetch.ts'
 import { runPlan } from './run-plan.ts'
 import { ConnectionState } from '../../../../../src/protocol/kafka/core/apis/plan.ts'
 

@@ -2,8 +2,8 @@
 import { copyOf } from '../../../../../base/deep-copy.ts'
 import { type Serde } from '../../../../../base/serde.ts'
 import { internalName } from '../../../../../cluster/ownership/core/names.ts'
-import { type AsyncFunction, type AsyncOptions } from '../async/async-call.ts'
-import { checkName } from '../graph.ts'
+import { type AsyncFunction, type AsyncOptions, type AsyncCall, type CallResult } from '../async/async-call.ts'
+import { checkName, type Graph, type GraphNode } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { type Present } from '../record.ts'
 import { process, type Processor, processorTime } from '../operators/processor.ts'
@@ -36,8 +36,8 @@ import {
 import { type OutOfOrder } from '../operators/record-sorter.ts'
 import { checkNames, checkOptions, type OptionSet } from './options.ts'
 import { inheritedKeySerde, keySerdeOf, valueSerdeOf } from './store-serdes.ts'
-import { addAsyncNode, type AsyncKind } from './async-operators.ts'
 import { joinStream } from './stream-joins.ts'
+import { flatMap, flatMapValues, forEach, map, mapValues } from '../operators/stateless.ts'
 
 type PlanChanges<K, V> = Partial<Pick<KStreamPlan<K, V>, 'key' | 'value' | 'isRekeyed'>>
 
@@ -50,6 +50,34 @@ const optionSets: Readonly<Record<string, OptionSet>> = {
   selectKey: 'newKeys',
   groupBy: 'newPairs',
 }
+
+
+const concurrencyMax = 10_000
+const timeoutMsMax = 3_600_000
+const serdeOptions: Readonly<Partial<Record<AsyncKind, readonly string[]>>> = {
+  mapAsync: ['key', 'value'],
+  flatMapAsync: ['key', 'value'],
+  mapValuesAsync: ['value'],
+  flatMapValuesAsync: ['value'],
+}
+
+const resultOf = ({ result }: CallResult): never => result as never // the DSL interfaces check its type
+
+const operators = {
+  mapAsync: map(resultOf),
+  mapValuesAsync: mapValues(resultOf),
+  flatMapAsync: flatMap(resultOf),
+  flatMapValuesAsync: flatMapValues(resultOf),
+  foreachAsync: forEach(() => undefined),
+  filterAsync:
+    ({ forward }) =>
+    (record) => {
+      if (record.value.result === true) forward({ ...record, value: record.value.input })
+    },
+} satisfies Record<string, Operator<unknown, CallResult, unknown, unknown>>
+
+type AsyncKind = keyof typeof operators
+
 
 export class Stream<K, V> implements KStream<K, V> {
   readonly plan: KStreamPlan<unknown, unknown>
@@ -383,4 +411,50 @@ export class Stream<K, V> implements KStream<K, V> {
     const { key, value, isRekeyed = false } = changes
     return this.#dsl.stream({ type: 'stream', graph, node, key, value, isRekeyed, topics })
   }
+}
+
+/**
+ * Adds the asynchronous operators of `KStream` to the graph. Each is a call, which the runtime makes, followed by the
+ * synchronous operator of the same name, which applies the call's result.
+ */
+function addAsyncNode(
+  { graph, node }: { readonly graph: Graph; readonly node: GraphNode },
+  kind: AsyncKind,
+  fn: unknown,
+  options: AsyncOptions,
+): GraphNode {
+  const name = graph.nameFor(kind, options.name)
+  const { concurrency = 16, timeoutMs = 30_000 } = options
+  if (typeof fn !== 'function')
+    throw new TopologyError(
+      `${name} needs a function, got ${String(fn)}: async (value, key, { signal }) => …`,
+    )
+  const optionNames = ['name', 'concurrency', 'timeoutMs', 'retry', ...(serdeOptions[kind] ?? [])]
+  const unknown = Object.keys(options).find((option) => !optionNames.includes(option))
+  if (unknown !== undefined)
+    throw new TopologyError(
+      `${name} has no option ${unknown}: it takes ${optionNames.join(', ')}. Failed records go to onError of StreamsApp`,
+    )
+  checkRange(name, 'concurrency', concurrency, concurrencyMax)
+  checkRange(name, 'timeoutMs', timeoutMs, timeoutMsMax)
+  const call = {
+    ...options,
+    name,
+    concurrency,
+    timeoutMs,
+    fn: fn as AsyncCall['fn'],
+    ordersByKey: kind === 'foreachAsync',
+  }
+  return graph.add<unknown, CallResult, unknown, unknown>(operators[kind], {
+    name,
+    parents: [node],
+    call,
+  })
+}
+
+function checkRange(operator: string, option: string, value: number, max: number): void {
+  if (Number.isInteger(value) && value >= 1 && value <= max) return
+  throw new TopologyError(
+    `${operator} has ${option} ${String(value)}: pass an integer from 1 to ${max}`,
+  )
 }

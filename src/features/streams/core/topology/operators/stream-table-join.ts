@@ -18,7 +18,6 @@ import { type Lookup, TableStore } from '../stores/table-store.ts'
 import { VersionedStore } from '../stores/versioned-store.ts'
 import { type StoreBacking } from '../stores/time-rows.ts'
 import { requireSync } from '../topology-error.ts'
-import { lookupMisses } from './lookup-misses.ts'
 import { recordSerde } from './record-serde.ts'
 import { type ValueGetter, type ValueGetterSupplier } from './table.ts'
 
@@ -30,6 +29,10 @@ export interface StreamTableJoin<K, V, KT, VT, V2> {
   readonly isLeft: boolean
   readonly isGlobal?: boolean
 }
+
+
+const sampleCountMax = 16
+
 
 export function joinStreamTable<K, V, KT, VT, V2>(
   join: StreamTableJoin<K, V, KT, VT, V2>,
@@ -205,4 +208,46 @@ export function recordBuffer<K, V>(
   const open = (rows: StoreBacking): RecordBuffer<K, V> => new RecordBuffer(rows, key, value)
   const holds = storeFormat('records that wait', { key, value })
   return { name, isOrdered: true, holds, retentionMs: undefined, open, written: { key, value } }
+}
+
+/**
+ * Counts the records for which a stream-table join finds no row, and detects a table that is newer than its stream. It
+ * keeps a few of the missed keys, and looks them up again at each commit while most lookups miss. Returns the function
+ * to call after each lookup. `get` is undefined for a global table, which ignores time.
+ */
+function lookupMisses<K>(
+  { misses, onCommit }: Pick<OperatorContext<never, never>, 'misses' | 'onCommit'>,
+  get: ValueGetter<K, unknown>['get'] | undefined,
+): (
+  key: K | undefined,
+  timestampMs: number,
+  row: { readonly timestampMs: number } | undefined,
+) => void {
+  if (misses === undefined) return () => undefined
+  const samples: { readonly key: K; readonly timestampMs: number }[] = []
+  /** Misses minus matches. */
+  let balance = 0
+  let isExplained = false
+  const rowMsOf = (key: K): number => {
+    try {
+      return get?.(copyOf(key))?.timestampMs ?? -1
+    } catch {
+      return -1 // a lookup may run a user's function, whose error belongs to a record and not to this commit
+    }
+  }
+  const hasNewerRow = ({ key, timestampMs }: (typeof samples)[number]): boolean =>
+    rowMsOf(key) > timestampMs
+  onCommit(() => {
+    if (isExplained || balance <= 0 || !samples.some(hasNewerRow)) return
+    isExplained = true
+    misses.explain('newer-table')
+  })
+  return (key, timestampMs, row) => {
+    const isFound = row !== undefined
+    balance += isFound ? -1 : 1
+    if (isFound) return
+    misses.count()
+    if (key !== undefined && samples.length < sampleCountMax)
+      samples.push({ key: copyOf(key), timestampMs })
+  }
 }

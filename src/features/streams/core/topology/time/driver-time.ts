@@ -2,14 +2,13 @@
  * Watermarks for `TopologyTestDriver`, whose one task runs all subtopologies. It behaves like an application whose inputs
  * all become idle after each record.
  */
-import { planStages } from '../async/stages.ts'
+import { planStages } from '../async/stage-queues.ts'
 import { type GraphNode } from '../graph.ts'
 import { type Topology } from '../topology.ts'
 import { type TopicTime } from './topic-time.ts'
-import { TaskClock } from './task-clock.ts'
+import { TaskClock, nothingPassableMs } from './task-clock.ts'
 import { type TimePlan } from './time-plan.ts'
 import { type WriterLimit } from './writer-limit.ts'
-import { nothingPassableMs } from './clock-input.ts'
 
 interface Input {
   readonly isRepartition: boolean

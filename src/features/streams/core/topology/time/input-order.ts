@@ -3,7 +3,7 @@
  * first, and the earlier input wins a tie. An input without a record makes the others wait, as `TimePlan.waitOf` says.
  */
 import { type Progress } from './progress-header.ts'
-import { type ClockInput } from './clock-input.ts'
+import { type ClockInput } from './task-clock.ts'
 import { type Wait } from './time-plan.ts'
 
 export interface OrderedInput extends Progress {

@@ -3,7 +3,7 @@
  * other processes follow them, and tools display them. Older versions ignore them. Numbers are in base 36.
  *
  * - `t=WATERMARK,READ,AGED,WRITER,FLAGS[,REACHED]`: an `InputReport`. `t1=`, `t2=` and so on are those of secondary times.
- * - `i=`: says which time each of those reports belongs to (`committed-times.ts`).
+ * - `i=`: says which time each of those reports belongs to (`topic-time.ts`).
  * - `s=END,BACK,BACK...`: a `MergePosition`, with each writer's offset as its distance from `END`.
  * - `w=STAMP,WRITER,OFFSET`: its `cut`.
  * - `c=STAMP,OFFSET`: its `ties`. Without `w=`, all lower stamps have been processed too.

@@ -8,7 +8,6 @@ import { type GraphNode } from '../graph.ts'
 import { type RecordHandler, type Timer, type Watermark } from '../operator.ts'
 import { toOperatorError, toRecordError } from '../topology-error.ts'
 import { type TimePlan } from './time-plan.ts'
-import { type ClockInput, lowestMs, lowestPassableMs, nothingPassableMs } from './clock-input.ts'
 import { type BufferPlan } from '../reorder/reorder-plan.ts'
 
 /** See `ReorderBuffer`. */
@@ -22,6 +21,22 @@ interface NodeTimer {
   readonly inputs: readonly ClockInput[]
   readonly delayMs: number
 }
+
+
+/** The time of one input of a `TaskClock`: a time of an input topic, or a lane of a reorder buffer.  */
+export interface ClockInput {
+  ms: number
+  /** Where `TaskClock.advance` moves `ms`. */
+  targetMs: number
+  /** The highest stamp that is certain to precede the remaining records. Only reorder buffers need it. */
+  passableMs: number
+  /** Replaces `passableMs` in the stage that has the lane. */
+  ofLane: (() => number) | undefined
+}
+
+/** The `passableMs` that lets no record pass, not even one from before the first watermark. */
+export const nothingPassableMs = -3
+
 
 export class TaskClock {
   /** The stamp of the record being processed, or -1. */
@@ -69,7 +84,7 @@ export class TaskClock {
     return this.#isFiring
   }
 
-  /** Returns the clock of a stage (`async/stages.ts`). This one is that of stage 0. */
+  /** Returns the clock of a stage (`async/stage-queues.ts`). This one is that of stage 0. */
   ofStage(stage: number): TaskClock {
     if (stage === 0) return this
     const task = { nodes: [...this.#nodes.keys()], topics: [...this.#topics.keys()] }
@@ -248,4 +263,16 @@ export class TaskClock {
 function reaches(inputs: readonly ClockInput[], ms: number): boolean {
   for (const input of inputs) if (input.targetMs < ms) return false
   return true
+}
+
+export function lowestMs(inputs: readonly ClockInput[]): number {
+  let ms = Infinity
+  for (const input of inputs) if (input.ms < ms) ms = input.ms
+  return ms
+}
+
+export function lowestPassableMs(inputs: readonly ClockInput[]): number {
+  let ms = Infinity
+  for (const input of inputs) ms = Math.min(ms, input.ofLane?.() ?? input.passableMs)
+  return ms
 }

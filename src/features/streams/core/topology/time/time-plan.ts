@@ -4,14 +4,13 @@
  */
 import { type GraphNode } from '../graph.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { type HistoryPlan, planHistories } from './history-plan.ts'
 import { type Subtopology, type Topology } from '../topology.ts'
-import { CommittedTimes, timeIdentity } from './committed-times.ts'
 import { type Gap, type TimeGap } from './time-gaps.ts'
-import { type TopicTime, topicTimes } from './topic-time.ts'
+import { type TopicTime, topicTimes, CommittedTimes, timeIdentity } from './topic-time.ts'
 import { listOf, reachable, TimeGraph, timersOf, topicsOf } from './time-graph.ts'
 import { ReorderPlan } from '../reorder/reorder-plan.ts'
 import { WriterLimit } from './writer-limit.ts'
+import { TopologyError } from '../topology-error.ts'
 
 /**
  * How an input waits for another. `order`: until the other has no older record. `watermark`: until the other cannot get
@@ -19,6 +18,20 @@ import { WriterLimit } from './writer-limit.ts'
  * the end of a user's topic is not enough while its producer may be catching up, because a result depends on the order.
  */
 export type Wait = 'none' | 'order' | 'lookup' | 'watermark'
+
+
+interface HistoryPlan {
+  /** A node that uses the history. */
+  readonly node: GraphNode
+  /** How long the operators before its users may hold a record back. */
+  readonly delayMs: number
+  /** See `History.isByTime`. */
+  readonly isByTime: boolean
+}
+
+/** The operators whose rows are those of a topic, one by one. */
+const rowByRowKinds = ['table', 'filter', 'filterNot', 'mapValues']
+
 
 export class TimePlan {
   /** The nodes at which watermarks lose some of their guarantee. */
@@ -466,4 +479,38 @@ export class TimePlan {
 
 function connected(topic: string, groups: readonly (readonly string[])[]): readonly string[] {
   return [...reachable([topic], (each) => groups.filter((group) => group.includes(each)).flat())]
+}
+
+/** Finds the stores that need a `History`: those of ordered aggregates, and the tables that a join looks up by time. */
+function planHistories(
+  graph: TimeGraph,
+  time: {
+    readonly looksUpByTime: (node: GraphNode) => boolean
+    readonly delayMsBefore: (node: GraphNode) => number
+  },
+): ReadonlyMap<StoreSpec, HistoryPlan> {
+  const histories = new Map<StoreSpec, HistoryPlan>()
+  const names = new Set(graph.nodes.flatMap(({ stores }) => stores().map(({ name }) => name)))
+  const add = (spec: StoreSpec, node: GraphNode, isByTime: boolean): void => {
+    if (names.has(spec.name))
+      throw new TopologyError(`${node.name} needs the store name ${spec.name}: rename that store`)
+    const ms = time.delayMsBefore(node)
+    const delayMs = Math.max(histories.get(spec)?.delayMs ?? 0, ms === Infinity ? 0 : ms)
+    histories.set(spec, { node, delayMs, isByTime })
+  }
+  // The timestamps of a foreign-key join do not give the order of its updates.
+  const hasEventTimes = (nodes: readonly GraphNode[]): boolean =>
+    [...graph.originsOf(nodes)].every((node) => node.time.mayGoBack !== true)
+  for (const node of graph.nodes) {
+    if (node.time.history !== undefined && hasEventTimes([node])) add(node.time.history, node, true)
+    for (const store of time.looksUpByTime(node) ? node.stores() : []) {
+      const owners = graph.nodes.filter(({ table }) => table?.store() === store)
+      const isRowByRow = [...graph.upstreamOf(owners)].every(
+        ({ role, kind = '' }) => role.type === 'source' || rowByRowKinds.includes(kind),
+      )
+      if (store.replacedRows !== undefined)
+        add(store.replacedRows, node, isRowByRow && hasEventTimes(owners))
+    }
+  }
+  return histories
 }

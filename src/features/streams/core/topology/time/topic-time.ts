@@ -5,6 +5,8 @@
 import { type GraphNode } from '../graph.ts'
 import { type BytesRecord } from '../record.ts'
 import { TimeGraph } from './time-graph.ts'
+import { entryOf, hashOf } from '../offset-metadata.ts'
+import { decodeReport, encodeReport, type InputReport } from './input-report.ts'
 
 export interface TopicTime {
   /** Takes the place of a topic name in clocks and domains. */
@@ -18,6 +20,11 @@ export interface TopicTime {
   /** Undefined for the record timestamp. */
   readonly timeOf: ((record: BytesRecord) => number) | undefined
 }
+
+
+/** Limits the size of an identity. One name in common is enough to recognize it. */
+const listedNameCount = 12
+
 
 /**
  * Returns the times of a topic by number, beginning with the primary one. That is the last function among the sources
@@ -40,4 +47,66 @@ export function topicTimes(nodes: readonly GraphNode[], topic: string): readonly
     const name = number === 0 ? topic : `${topic} ${number}`
     return { name, topic, number, sources, timestamp, timeOf: own.at(-1)?.timeOf }
   })
+}
+
+/** `downstream` are the nodes that the time's records reach, and `stampedTopics` those that carry its stamps. */
+export function timeIdentity(
+  timestamp: unknown,
+  downstream: readonly GraphNode[],
+  stampedTopics: readonly string[],
+): string {
+  const storesOf = (nodes: readonly GraphNode[]): readonly string[] =>
+    nodes.flatMap((node) => node.stores().map(({ name }) => name))
+  const timers = downstream.filter(({ time }) => time.hasTimers === true)
+  // The two sides of a join have the same stores, but different names.
+  const names = [...storesOf(downstream), ...timers.map(({ name }) => name)].sort()
+  const state = [...new Set([...storesOf(timers), ...stampedTopics])].sort()
+  return [[String(timestamp), ...names].join(' '), ...state.slice(0, listedNameCount)]
+    .map((text) => hashOf(text))
+    .join('.')
+}
+
+export function isTimeEntry(entry: string): boolean {
+  return /^(?:i|t\d*)=/.test(entry)
+}
+
+/**
+ * Relates the times of a user's topic to the reports in a committed offset, which another version of the topology may
+ * have written. A time must never resume from the watermark of another one, because its records would be late.
+ * Functions have no persistent names, so a time is recognized by the state that depends on it.
+ *
+ * Format: `i=SIGNATURE.STATE.STATE,SIGNATURE...`, with one identity for each of `t=`, `t1=` and so on. The primary time
+ * has the number 0. A repartition topic has only that one, and no identities.
+ */
+export class CommittedTimes {
+  readonly #identities: readonly string[]
+
+  constructor(identities: readonly string[]) {
+    this.#identities = identities
+  }
+
+  /** `reports` are indexed by number. */
+  encode(reports: readonly InputReport[]): readonly string[] {
+    const entries = reports.map((report, number) => encodeReport(report, number))
+    return this.#identities.length === 0 ? entries : [`i=${this.#identities.join(',')}`, ...entries]
+  }
+
+  /** Returns undefined for a new time. If several reports may be its own, the lowest one makes no record late. */
+  decode(metadata: string, number = 0): InputReport | undefined {
+    const committed = entryOf(metadata, 'i=')?.split(',')
+    const own = this.#identities[number]
+    if (committed === undefined || own === undefined) return decodeReport(metadata, number)
+    const isOwn = (identity: string): boolean =>
+      committed.includes(own)
+        ? identity === own
+        : !this.#identities.includes(identity) && sharesState(identity, own)
+    return committed
+      .flatMap((identity, at) => (isOwn(identity) ? (decodeReport(metadata, at) ?? []) : []))
+      .sort((one, other) => one.watermarkMs - other.watermarkMs)[0]
+  }
+}
+
+function sharesState(one: string, other: string): boolean {
+  const stateOf = (identity: string): readonly string[] => identity.split('.').slice(1)
+  return stateOf(one).some((hash) => stateOf(other).includes(hash))
 }

@@ -1,6 +1,6 @@
 /** Output values that share a buffer have the bytes that Node.js encodes. */
 import { expect, test } from 'vitest'
-import { outputBytesOf } from '../../../../../../src/features/streams/core/topology/operators/output-bytes.ts'
+import { outputBytesOf } from '../../../../../../src/features/streams/core/topology/operators/source-sink.ts'
 import { serde } from '../../../../../../src/client/serde.ts'
 
 test('texts of any length and script keep their bytes while later ones are written', () => {
