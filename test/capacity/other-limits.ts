@@ -27,7 +27,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   // It only pauses the delivery of a partition until its delayed records are due.
   delays: ['features/queues/core/partition/share-partition.ts#unlockedRangeCountMax'],
   // The work of one call, whose result says that it is approximate.
-  counts: ['features/queues/client/admin/job-lister.ts#quickDeadCountMax'],
+  counts: ['features/queues/client/admin/jobs/job-lister.ts#quickDeadCountMax'],
   // The work of one attempt to correct a corrupt extent. Other replicas supply what it does not find.
   repairs: [
     'log/partitions/core/repair/corrupt-headers.ts#rebuiltSuspectsMax',
@@ -188,7 +188,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'features/queues/core/partition/ordered-availability.ts#readGapMax',
     'features/queues/core/api/jobs.ts#successorsMax',
     'features/queues/core/api/share-groups.ts#priorityLevelsMax',
-    'features/queues/client/admin/dead-letter-admin.ts#reasonCountMax',
+    'features/queues/client/admin/dead-letters/dead-letter-admin.ts#reasonCountMax',
     'client/group/transactional-run.ts#firstRecordCountMax',
     'client/handler/dead-letter.ts#errorCountMax',
     'client/handler/error-classification.ts#causeCountMax',

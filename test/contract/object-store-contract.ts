@@ -3,7 +3,7 @@
  * runs it on an S3-compatible server.
  */
 import { expect, test } from 'vitest'
-import { type ObjectStore } from '../../src/features/tiered-storage/ports/object-store.ts'
+import { type ObjectStore } from '../../src/features/tiered-storage/ports.ts'
 import { mapBounded } from '../../src/runtime/semaphore.ts'
 import { bytes, text } from './storage-implementations.ts'
 

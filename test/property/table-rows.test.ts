@@ -1,7 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { concatBytes, utf8 } from '../../src/base/bytes.ts'
 import { partitionValueOf } from '../../src/features/tables/core/rows/partitioning.ts'
-import { childrenOf, type Field, initialSchema, schemaFromJson, schemaToJson } from '../../src/features/tables/core/schema.ts'
+import {
+  childrenOf,
+  type Field,
+  initialSchema,
+  schemaFromJson,
+  schemaToJson,
+} from '../../src/features/tables/core/schema.ts'
 import { simCompressor } from '../../src/testkit/sim/runtime/sim-compressor.ts'
 import { simTableEncoder } from '../../src/features/tables/sim/sim-table-encoder.ts'
 import {

@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
 import { openObjectStore } from '../../src/features/tiered-storage/host/open-store.ts'
 import { optionalModule } from '../../src/host/system/optional-module.ts'
-import { type ObjectStore } from '../../src/features/tiered-storage/ports/object-store.ts'
+import { type ObjectStore } from '../../src/features/tiered-storage/ports.ts'
 import { startS3Server } from '../processes/s3-server.ts'
 import { fileSizes } from './resources/disk-use.ts'
 

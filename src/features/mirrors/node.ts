@@ -1,7 +1,7 @@
 /** What mirrors add to a node. */
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { mirrorService } from './broker/mirror-service.ts'
-import { plaintextMirrors } from './core/secret-references.ts'
+import { plaintextMirrors } from './core/plaintext-credentials.ts'
 import { OffsetFence } from './broker/offset-fence.ts'
 import { decideAlterMirror, decideNoteCopies } from './core/controller/alter.ts'
 import { decideSyncMirror } from './core/controller/sync.ts'

@@ -1,7 +1,7 @@
 /** Lets a test cluster with real ports mirror another cluster. */
 import { type SimProcess } from '../../testkit/sim/runtime/sim-process.ts'
 import { type TestkitFeature } from '../../testkit/testkit-feature.ts'
-import { type KafkaConnector } from './ports/kafka-connector.ts'
+import { type KafkaConnector } from './ports.ts'
 
 export const mirrors: TestkitFeature = {
   open: async ({ hasRealPorts }) => {

@@ -45,10 +45,10 @@ export {
   type DeadLetterList,
   type DeadLetterRetryOptions,
   type DeadLetterRetryResult,
-} from './client/admin/dead-letter-admin.ts'
+} from './client/admin/dead-letters/dead-letter-admin.ts'
 export { type PurgedQueue, type PurgeOptions, type QueueAdmin } from './client/admin/queue-admin.ts'
 export { type QueueLimitChanges } from './client/admin/queue-limit-configs.ts'
-export { type QueueLimits } from './core/settings/queue-limits.ts'
+export { type QueueLimits } from './core/settings/queue-settings.ts'
 export {
   type CancelJobOptions,
   type CancelledJob,
@@ -61,4 +61,4 @@ export {
   type RetriedJob,
   type RetryJobOptions,
   type JobState,
-} from './client/admin/job-types.ts'
+} from './client/admin/jobs/job-types.ts'

@@ -1,7 +1,11 @@
 /** The settings of queues, share groups and scheduled records. */
 import { type ValuesOf } from '../../config/define.ts'
 import { type SettingRules } from '../../config/setting-rules.ts'
-import { queueLimitSettings, queueProtectionSettings, queueDefinitionSettings } from './core/settings/queue-limits.ts'
+import {
+  queueLimitSettings,
+  queueProtectionSettings,
+  queueDefinitionSettings,
+} from './core/settings/queue-settings.ts'
 import { receiptKey, scheduleSettings } from './core/settings/schedule-settings.ts'
 import {
   deliverySettings,

@@ -8,7 +8,7 @@ export {
   serde,
 } from './sdk/serde.ts'
 export { type AvroValue, type JsonOf, type JsonSchemaValue } from './sdk/schema-types.ts'
-export { type WriterSchema } from './ports/schema-codec.ts'
+export { type WriterSchema } from './core/schema-codec.ts'
 export { type RegistryOptions } from './client/schema-serde.ts'
 export {
   type NewSchema,

@@ -2,7 +2,7 @@
 import { type Compressor } from '../../ports/compressor.ts'
 import { type TestkitFeature } from '../../testkit/testkit-feature.ts'
 import { warehouseUrlOf } from './settings.ts'
-import { type TableEncoder } from './ports/table-encoder.ts'
+import { type TableEncoder } from './ports.ts'
 
 type NewTableEncoder = (compressor: Compressor) => TableEncoder
 

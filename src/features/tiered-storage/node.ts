@@ -2,8 +2,8 @@
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { openStoreCheck } from './broker/tiered/store-check.ts'
 import { TieredStorageService } from './broker/tiered-storage-service.ts'
-import { tieredController } from './core/controller/tiered-storage.ts'
-import { secretOfStore } from './ports/object-store.ts'
+import { tieredController } from './core/controller.ts'
+import { secretOfStore } from './ports.ts'
 
 export const tieredStorage: NodeFeature = {
   controller: tieredController,

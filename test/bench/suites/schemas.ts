@@ -11,7 +11,7 @@ import {
   linkedFile,
   messageIn,
   protobufLibrary,
-} from '../../../src/features/schemas/host/protobuf-library.ts'
+} from '../../../src/features/schemas/host/protobuf/protobuf-library.ts'
 import { bindingOf } from '../../../src/client/schema-binding.ts'
 import { type Row, type Suite } from '../row.ts'
 import { rowOf } from '../alternate.ts'

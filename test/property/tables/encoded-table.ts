@@ -17,7 +17,7 @@ import { encodeBatch, type RecordToEncode } from '../../../src/protocol/core/rec
 import { type TypedSource } from '../../../src/features/schemas/core/check-request.ts'
 import { nativeCompressor } from '../../../src/host/compression/codecs.ts'
 import { inlineTableEncoder } from '../../../src/features/tables/host/inline-encoder.ts'
-import { type TableEncoder } from '../../../src/features/tables/ports/table-encoder.ts'
+import { type TableEncoder } from '../../../src/features/tables/ports.ts'
 
 export const parquetEncoder = inlineTableEncoder(nativeCompressor())
 export const someTimeMs = 1_800_000_000_000

@@ -11,7 +11,7 @@ import { currentSchema } from '../../../src/features/tables/core/table/table-met
 import { present } from '../../../src/base/assert.ts'
 import { nativeCompressor } from '../../../src/host/compression/codecs.ts'
 import { inlineTableEncoder } from '../../../src/features/tables/host/inline-encoder.ts'
-import { type ObjectStore } from '../../../src/features/tiered-storage/ports/object-store.ts'
+import { type ObjectStore } from '../../../src/features/tiered-storage/ports.ts'
 import { MissingFileError, StoredTableView } from '../../sim/scenarios/tables/stored-table.ts'
 import { Cursor, type ReadRecord } from '../checkers/ledger.ts'
 import { stallMsMax } from '../findings.ts'

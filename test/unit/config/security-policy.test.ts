@@ -5,7 +5,7 @@ import { parseSettings } from '../../../src/config/parse.ts'
 import { explainOpenListeners, explainUpgradeChoice } from '../../../src/config/security-policy.ts'
 import { validateProtocolMap } from '../../../src/config/security-protocol.ts'
 import { type Settings } from '../../../src/config/settings.ts'
-import { plaintextCredentialsOf } from '../../../src/features/mirrors/core/secret-references.ts'
+import { plaintextCredentialsOf } from '../../../src/features/mirrors/core/plaintext-credentials.ts'
 
 type Values = Readonly<Record<string, string>>
 

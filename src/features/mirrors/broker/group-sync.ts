@@ -19,7 +19,7 @@ import { type MirroredTopicRecord } from '../../../cluster/metadata/core/records
 import { offsetDifference, type OffsetPair, planCommit } from '../core/group-offsets.ts'
 import { type Matches } from '../core/names.ts'
 import { summarizeNames } from '../../../base/counted.ts'
-import { shareGroupsProblem } from '../core/status.ts'
+import { shareGroupsProblem } from '../core/missing-positions.ts'
 import { TransportFault } from '../../../ports/fault.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { createOffsetsTopic, LocalOffsets, noCoordinator } from './local-offsets.ts'
@@ -27,7 +27,12 @@ import { type MirrorDeps } from './mirror-deps.ts'
 import { type MirrorReports } from './reports.ts'
 import { partitionName, type SourceCluster, type SourceMetadata } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
-import { type SourceOffset, fetchListedOffsets, fetchOffsets, type SourceOffsets } from './source-scan.ts'
+import {
+  type SourceOffset,
+  fetchListedOffsets,
+  fetchOffsets,
+  type SourceOffsets,
+} from './source-scan.ts'
 
 export interface GroupSyncResult {
   readonly problems: readonly string[]
@@ -60,7 +65,6 @@ const activeGroupErrors: readonly ErrorCode[] = [
   'REBALANCE_IN_PROGRESS',
 ]
 
-
 interface SourceGroups {
   /** A group that was deleted at the source has an empty list. */
   readonly offsets: SourceOffsets
@@ -68,7 +72,6 @@ interface SourceGroups {
   /** The faults of brokers that did not respond. Their groups are absent. */
   readonly faults: readonly TransportFault[]
 }
-
 
 /** Each instance runs once. */
 export class GroupSyncRound {

@@ -4,7 +4,7 @@
  * after the topics are sealed. Two active coordinators are harmless: the controller decides everything except offsets,
  * and the group coordinators fence older commits.
  */
-import { hiddenGroupsProblem } from '../core/status.ts'
+import { hiddenGroupsProblem } from '../core/missing-positions.ts'
 import { topicId } from '../../../base/id.ts'
 import { type NoteCopiesRequest } from '../core/api/mirrors.ts'
 import { isSealed } from '../core/controller/alter.ts'

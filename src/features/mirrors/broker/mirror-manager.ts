@@ -15,7 +15,7 @@ import {
 import { type MirrorSettings } from '../../../protocol/core/api/mirror-state.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
 import { findMirrorTopic } from '../core/controller/sync.ts'
-import { type MirrorsState } from '../core/health/mirror-health.ts'
+import { type MirrorsState } from '../core/health.ts'
 import { type MirrorRecord } from '../../../cluster/metadata/core/records/mirror.ts'
 import {
   type MirrorSelection,
@@ -52,8 +52,6 @@ const deadlineFraction = 0.7
 const rolePollMs = 250
 const syncMsMin = 100
 const syncMsMax = 3_600_000
-
-
 
 export class MirrorManager {
   readonly #deps: MirrorDeps

@@ -4,7 +4,7 @@ import { type ServiceDeps } from '../../../log/broker/broker-feature.ts'
 import { type BrokerService } from '../../../log/broker/broker-services.ts'
 import { forward } from '../../../log/broker/handlers/forward.ts'
 import { type WritePolicySource } from '../../../log/partitions/write-policies.ts'
-import { mirrorHealth } from '../core/health/mirror-health.ts'
+import { mirrorHealth } from '../core/health.ts'
 import { MirrorManager } from './mirror-manager.ts'
 import { OffsetFence } from './offset-fence.ts'
 

@@ -7,7 +7,11 @@ import { type GroupAccess, type GroupFeature } from '../../../log/coordinators/g
 import { decided } from '../../../log/state-machine/core/state-machine.ts'
 import { type Ports } from '../../../ports/ports.ts'
 import { type OffsetShard } from '../core/api/mirrors.ts'
-import { applyMirrorRules, fencedMirrorCommit, offsetsOnMirrorTopics } from '../core/group-offsets.ts'
+import {
+  applyMirrorRules,
+  fencedMirrorCommit,
+  offsetsOnMirrorTopics,
+} from '../core/group-offsets.ts'
 
 export class OffsetFence implements GroupFeature {
   readonly commitRule: CommitRule = {

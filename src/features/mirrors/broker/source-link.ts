@@ -7,9 +7,13 @@
  */
 import { present } from '../../../base/assert.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
-import { type SourceAccess, type SourceCredentials, type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
+import {
+  type SourceAccess,
+  type SourceCredentials,
+  type SourceTls,
+} from '../../../protocol/core/api/mirror-state.ts'
 import { type Address, addressText } from '../../../client/core/address.ts'
-import { plaintextCredentialsOf } from '../core/secret-references.ts'
+import { plaintextCredentialsOf } from '../core/plaintext-credentials.ts'
 import { bearerMessage } from '../../../protocol/core/security/bearer.ts'
 import { ScramClient, type ScramMechanism } from '../../../protocol/core/security/scram.ts'
 import { type ServedVersions } from '../../../protocol/kafka/core/apis/plan.ts'
@@ -21,7 +25,7 @@ import {
   saslHandshakeApi,
 } from '../../../protocol/kafka/core/schemas/security.ts'
 import { TransportFault } from '../../../ports/fault.ts'
-import { type KafkaConnection, type Secrets } from '../ports/kafka-connector.ts'
+import { type KafkaConnection, type Secrets } from '../ports.ts'
 import { type Ports } from '../../../ports/ports.ts'
 import { Semaphore } from '../../../runtime/semaphore.ts'
 import { parseSecretReference } from '../../../protocol/core/security/secret-reference.ts'
@@ -41,8 +45,6 @@ const idleTimeoutMs = 5000
 /** The connection re-authenticates after this fraction of the session lifetime. */
 const reauthFraction = 0.8
 const nonceBytes = 24
-
-
 
 export class SourceLink {
   readonly address: Address

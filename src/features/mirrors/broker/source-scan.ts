@@ -2,7 +2,7 @@
  * Queries the source for everything that a mirror copies besides records: topics and their configs, ACLs, user names
  * and committed offsets.
  */
-import { hiddenGroupsProblem } from '../core/status.ts'
+import { hiddenGroupsProblem } from '../core/missing-positions.ts'
 import { jsonKeyOrderKey } from '../../../config/json-key-order.ts'
 import { type ScannedTopic, type SyncMirrorRequest } from '../core/api/mirrors.ts'
 import {

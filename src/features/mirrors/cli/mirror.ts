@@ -20,7 +20,7 @@ import {
 } from './source-options.ts'
 import { type MirrorPartitionStatus, type MirrorStatus } from '../core/api/mirrors.ts'
 import { type MirrorDifference } from '../../../protocol/core/api/mirror-state.ts'
-import { isMissingPosition } from '../core/status.ts'
+import { isMissingPosition } from '../core/missing-positions.ts'
 import { type PromotionResult } from '../core/promotion-result.ts'
 
 const help = `

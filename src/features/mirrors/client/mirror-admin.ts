@@ -6,7 +6,7 @@ import {
   type StartMirrorResponse,
 } from '../core/api/mirrors.ts'
 import { type SourceCredentials, type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
-import { isMissingPosition } from '../core/status.ts'
+import { isMissingPosition } from '../core/missing-positions.ts'
 import { parseNames } from '../core/names.ts'
 import { summarizeNames } from '../../../base/counted.ts'
 import { promotionResult, type PromotionResult } from '../core/promotion-result.ts'

@@ -4,7 +4,10 @@
  * give the same result after a restart or a failover.
  */
 import { type Offset, offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
-import { type CommitOffsetsRequest, type CommitOffsetsResponse } from '../../../protocol/core/api/group-offsets.ts'
+import {
+  type CommitOffsetsRequest,
+  type CommitOffsetsResponse,
+} from '../../../protocol/core/api/group-offsets.ts'
 import { type LocalOffset } from './api/mirrors.ts'
 import { type MirrorDifference } from '../../../protocol/core/api/mirror-state.ts'
 import { type GroupsView, type CommitItem } from '../../../log/coordinators/core/group/view.ts'
@@ -21,8 +24,6 @@ export interface OffsetPair {
   readonly source: { readonly offset: number; readonly metadata: string } | undefined
   readonly local: LocalOffset | undefined
 }
-
-
 
 /**
  * Returns the commit that the local offset needs, if any. With `refreshes`, an unchanged offset is also committed,

@@ -1,7 +1,5 @@
 /**
  * Builds a mirror's status from the metadata image, the reports of its partition leaders and the source's end offsets.
- * A status reports problems as strings, so the brokers that write them and the clients that recognize them share this
- * module.
  */
 import {
   offset,
@@ -30,7 +28,6 @@ import {
   type MirroredTopicRecord,
   type MirrorRecord,
 } from '../../../cluster/metadata/core/records/mirror.ts'
-import { summarizeNames } from '../../../base/counted.ts'
 
 /** The current state of a source topic. A partition whose leader did not respond has no end offset. */
 export interface SourceEnds {
@@ -56,13 +53,6 @@ interface TopicIdPartition {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
-
-
-const shareGroupsPrefix = 'Share groups commit no offsets, so their positions are not copied: '
-
-export const hiddenGroupsProblem =
-  'Committed offsets may be missing: without the Describe permission on the cluster, the source hides the groups that the mirror may not describe.'
-
 
 export function mirrorStatus(context: StatusContext): MirrorStatus {
   const { image, mirror, source } = context
@@ -180,12 +170,3 @@ function partitionStatus(
 }
 
 const noLeader = 'its leader in this cluster is not responding'
-
-export function shareGroupsProblem(groups: readonly string[]): string {
-  return `${shareGroupsPrefix}${summarizeNames(groups)}.`
-}
-
-/** Whether consumers would not resume where they stopped after this problem. */
-export function isMissingPosition(problem: string): boolean {
-  return problem === hiddenGroupsProblem || problem.startsWith(shareGroupsPrefix)
-}

@@ -8,11 +8,7 @@ import { type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
 import { addressText } from '../../../client/core/address.ts'
 import { type Clock } from '../../../ports/clock.ts'
 import { TransportFault } from '../../../ports/fault.ts'
-import {
-  type KafkaConnection,
-  type KafkaConnector,
-  type KafkaEndpoint,
-} from '../ports/kafka-connector.ts'
+import { type KafkaConnection, type KafkaConnector, type KafkaEndpoint } from '../ports.ts'
 import { encrypt } from '../../../host/tls/client-handshake.ts'
 import { Certificates } from '../../../host/tls/certificates.ts'
 import { CertificateError } from '../../../host/tls/keystore.ts'

@@ -5,7 +5,7 @@
 import { type SourceCredentials } from '../../../protocol/core/api/mirror-state.ts'
 import { type Clock } from '../../../ports/clock.ts'
 import { TransportFault } from '../../../ports/fault.ts'
-import { type SourceToken } from '../ports/kafka-connector.ts'
+import { type SourceToken } from '../ports.ts'
 import { type IssuerResponse, requestIssuer } from '../../../host/system/security/issuer-request.ts'
 import { isUntrustedCa } from '../../../host/tls/untrusted-ca.ts'
 

@@ -12,7 +12,7 @@ import { readProperties } from '../../../config/properties.ts'
 import { type Settings } from '../../../config/settings.ts'
 import { parseTopicPattern } from '../../../base/topic-pattern.ts'
 import { TransportFault } from '../../../ports/fault.ts'
-import { type Secrets } from '../ports/kafka-connector.ts'
+import { type Secrets } from '../ports.ts'
 import { systemCodeOf } from '../../../host/system/files/file-fault.ts'
 
 const pathsKey = 'mirror.secrets.allowed.paths'

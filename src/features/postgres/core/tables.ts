@@ -154,9 +154,7 @@ export interface CapturedTable extends Table {
   readonly problem?: TableProblem
 }
 
-
 type History = Pick<Column, 'name' | 'formerNames' | 'missingJson'>
-
 
 export function keyFieldsOf({ keyFields, key }: CapturedTable): readonly string[] {
   return keyFields ?? key

@@ -3,7 +3,13 @@
  * already made to the target is skipped.
  */
 import { portableType, quoteName, relationOf } from './sink-statements.ts'
-import { type CapturedTable, type Column, type Partition, type Table, currentName } from './tables.ts'
+import {
+  type CapturedTable,
+  type Column,
+  type Partition,
+  type Table,
+  currentName,
+} from './tables.ts'
 import { postgresTextOf } from './values.ts'
 
 export type SourceDefinition = Pick<Table, 'id' | 'columns' | 'key' | 'partitions'>

@@ -25,8 +25,6 @@ const scalars = new Map<number, ValueForm['scalar']>([
   [1184, 'timestamp'], // timestamptz
 ])
 
-
-
 export function scalarFormOf(typeId: number): ValueForm {
   return { scalar: scalars.get(typeId) ?? 'string', isArray: false }
 }

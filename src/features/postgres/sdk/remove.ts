@@ -11,7 +11,7 @@ import { Database } from './database.ts'
 import { connectorError, sqlStateOf } from './errors.ts'
 import { checkDatabaseOptions, type DatabaseOptions } from './options.ts'
 import { deleteOffsets } from './sink/offset-table.ts'
-import { hasRestrictions, readPublication } from './source/publication-catalog.ts'
+import { hasRestrictions, readPublication } from './source/tables/publication-catalog.ts'
 import { databaseIdOf, dropSlot, slotNameOf } from './source/slot.ts'
 import { SourceLog } from './source/source-log.ts'
 

@@ -8,14 +8,16 @@ import { connectorError } from './errors.ts'
 import { TopicReader, type ReadingClient } from './topic-reader.ts'
 import { present } from '../../../base/assert.ts'
 import { connectorTopic } from '../../../cluster/ownership/core/names.ts'
-import { type ConsistentPoint, type StoredLayouts, type StoredPoint } from '../core/consistent-point.ts'
+import {
+  type ConsistentPoint,
+  type StoredLayouts,
+  type StoredPoint,
+} from '../core/consistent-point.ts'
 
 /** In partition order. */
 export const stateEntries = { sink: ['status'], source: ['status', 'position', 'capture'] } as const
 const partitions = { status: 0, position: 1, point: 1, capture: 2, layouts: 2 }
 type Entry = keyof typeof partitions
-
-
 
 export function partitionOfEntry(key: Entry): number {
   return partitions[key]

@@ -2,7 +2,7 @@
 import { lenientTextOf } from '../../../base/bytes.ts'
 import { type Admin } from '../../../client/admin/admin.ts'
 import { SluiceError } from '../../../client/errors.ts'
-import { type JobInfo } from '../client/admin/job-types.ts'
+import { type JobInfo } from '../client/admin/jobs/job-types.ts'
 
 /** Returns a sentence, or undefined unless the job is waiting. `topic` is the queue's own. */
 export async function blockerOf(

@@ -1,6 +1,6 @@
 /** Shows a job in JSON, with every field present. */
 import { type JobView } from '../core/views/job-views.ts'
-import { type JobInfo } from '../client/admin/job-types.ts'
+import { type JobInfo } from '../client/admin/jobs/job-types.ts'
 import { jsonBytes } from '../../../app/operations/json-record.ts'
 
 export function jobJson(job: JobInfo): JobView {

@@ -3,7 +3,7 @@ import { queuesAmong } from '../../../cluster/ownership/core/names.ts'
 import { type QueueCountsView } from '../core/views/job-views.ts'
 import { missingPermissions } from '../../../client/cluster/permissions.ts'
 import { SluiceError } from '../../../client/errors.ts'
-import { type JobCountOptions } from '../client/admin/job-types.ts'
+import { type JobCountOptions } from '../client/admin/jobs/job-types.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { type Client } from '../../../app/sdk/client.ts'
 

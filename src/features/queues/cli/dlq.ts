@@ -5,7 +5,10 @@ import { counted } from '../../../base/counted.ts'
 import { scheduledCountMax } from '../core/api/scheduled.ts'
 import { commandLine } from '../../../base/command-line.ts'
 import { type Admin } from '../../../client/admin/admin.ts'
-import { type DeadLetterSelector, type DeadLetterList } from '../client/admin/dead-letter-admin.ts'
+import {
+  type DeadLetterSelector,
+  type DeadLetterList,
+} from '../client/admin/dead-letters/dead-letter-admin.ts'
 import { withClientWarnIfStale } from '../../../app/cli/unavailable-nodes.ts'
 import { confirm } from '../../../app/cli/confirm.ts'
 import { withMissingAcls, withClient } from '../../../app/cli/connect.ts'

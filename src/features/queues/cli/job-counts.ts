@@ -1,7 +1,7 @@
 /** Prints the job counts of queues, for `sluice job counts` and `group describe`. */
 import { type QueueCountsView } from '../core/views/job-views.ts'
 import { type GroupDetail } from '../../../client/admin/group-admin.ts'
-import { type JobCounts, type JobState, jobStates } from '../client/admin/job-types.ts'
+import { type JobCounts, type JobState, jobStates } from '../client/admin/jobs/job-types.ts'
 import { topicsOf } from '../client/admin/retry-ownership.ts'
 import { countQueues } from '../admin/queue-counts.ts'
 import { type Client } from '../../../app/sdk/client.ts'

@@ -1,7 +1,7 @@
 /** `sluice job …`: finds, lists, counts, retries and cancels the individual jobs of a queue. */
 import { type Command, Option } from 'commander'
 import { commandLine } from '../../../base/command-line.ts'
-import { type JobInfo, type JobState, jobStates } from '../client/admin/job-types.ts'
+import { type JobInfo, type JobState, jobStates } from '../client/admin/jobs/job-types.ts'
 import { CommandError } from '../../../app/operations/failure.ts'
 import { parseInteger } from '../../../app/operations/integers.ts'
 import { jobJson } from '../admin/job-json.ts'

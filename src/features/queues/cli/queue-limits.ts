@@ -1,7 +1,7 @@
 /** `sluice queue pause|resume|limits`: the limits that the brokers enforce for all workers of a share group. */
 import { type Command } from 'commander'
 import { commandLine } from '../../../base/command-line.ts'
-import { type QueueLimits } from '../core/settings/queue-limits.ts'
+import { type QueueLimits } from '../core/settings/queue-settings.ts'
 import { type QueueLimitChanges } from '../client/admin/queue-limit-configs.ts'
 import { type Client } from '../../../app/sdk/client.ts'
 import { CommandError } from '../../../app/operations/failure.ts'

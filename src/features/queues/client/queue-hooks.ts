@@ -6,7 +6,11 @@ import { alterShareOffsets } from './admin/alter-share-offsets.ts'
 import { warnOfKeptLimits } from './admin/queue-limit-configs.ts'
 import { newScheduler } from './producer/scheduled-router.ts'
 import { ScheduleAdmin } from './schedules/schedule-admin.ts'
-import { ScheduledAdmin, ScheduledClient, readScheduledBacklogs } from './schedules/scheduled-admin.ts'
+import {
+  ScheduledAdmin,
+  ScheduledClient,
+  readScheduledBacklogs,
+} from './schedules/scheduled-admin.ts'
 
 export function queueHooks(cluster: ClusterView, timeoutMs: number): ClientHooks {
   const client = new ScheduledClient(cluster, timeoutMs)

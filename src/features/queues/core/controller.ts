@@ -6,7 +6,7 @@ import { type ConfigRecord } from '../../../cluster/metadata/core/records/config
 import { groupResource } from '../../../config/settings/group-settings.ts'
 import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
 import { scheduledTopic, shareStateTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { definitionVersionOf, queueDefinitionKey } from './settings/queue-limits.ts'
+import { definitionVersionOf, queueDefinitionKey } from './settings/queue-settings.ts'
 import { validateDeadLetterTopic } from './share-config.ts'
 
 const factorKeys = new Map<string, FactorKey>([

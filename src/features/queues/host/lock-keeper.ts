@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
-import { type LockKeeper, type LockPlan } from '../ports/lock-keeper.ts'
+import { type LockKeeper, type LockPlan } from '../ports.ts'
 
 /** What the thread receives. Messages arrive while the sender's event loop is blocked. */
 export interface LockMessage {

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parentPort } from 'node:worker_threads'
 // Types only, so that the SDK stays unloaded.
 import type { LockMessage } from '../host/lock-keeper.ts'
-import type { LockPlan } from '../ports/lock-keeper.ts'
+import type { LockPlan } from '../ports.ts'
 
 const intervalMs = 500
 const ignore = (): void => undefined

@@ -1,7 +1,10 @@
 /** The endpoints for scheduled records and dead-letter records. */
 import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../base/command-line.ts'
-import { type DeadLetterSelector, type DeadLetterList } from '../client/admin/dead-letter-admin.ts'
+import {
+  type DeadLetterSelector,
+  type DeadLetterList,
+} from '../client/admin/dead-letters/dead-letter-admin.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { jsonBytes } from '../../../app/operations/json-record.ts'
 import { withReadableFields } from '../../../app/operations/readable-previews.ts'

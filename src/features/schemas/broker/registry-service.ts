@@ -36,7 +36,7 @@ import {
 import { type Registry } from '../core/registry/registry.ts'
 import { decided } from '../../../log/state-machine/core/state-machine.ts'
 import { type Clock } from '../../../ports/clock.ts'
-import { type SchemaChecker } from '../ports/schema-checker.ts'
+import { type SchemaChecker } from '../ports.ts'
 import { Semaphore, SemaphoreFullError } from '../../../runtime/semaphore.ts'
 import { type CoordinatorShard } from '../../../log/state-machine/coordinator-shard.ts'
 

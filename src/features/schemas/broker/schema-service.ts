@@ -17,13 +17,15 @@ import { isRegistryTopic } from '../core/schemas-topic.ts'
 import { validationKeys } from '../settings.ts'
 import { SchemaRegistry } from './schema-registry.ts'
 import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
-import { compression, forEachBatch, withCompressedRecords } from '../../../protocol/core/record/batch-header.ts'
+import {
+  compression,
+  forEachBatch,
+  withCompressedRecords,
+} from '../../../protocol/core/record/batch-header.ts'
 import { inflateBatch } from '../../../ports/compressor.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { type Ports } from '../../../ports/ports.ts'
 import { type ReplicaLog } from '../../../log/state-machine/replica-log.ts'
-
-
 
 export class SchemaService implements BrokerService {
   readonly registry: SchemaRegistry

@@ -14,7 +14,7 @@ import {
   schemaTypes,
   type SubjectVersion,
 } from '../core/api/schemas.ts'
-import { type WriterSchema } from '../ports/schema-codec.ts'
+import { type WriterSchema } from '../core/schema-codec.ts'
 import { requestAnyBroker } from '../../../client/cluster/request-any-broker.ts'
 import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
 import { SluiceError } from '../../../client/errors.ts'

@@ -4,7 +4,7 @@
  */
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type SchemaReference, type SubjectVersion } from '../core/api/schemas.ts'
-import { type SchemaCodec, type SchemaFile, type WriterSchema } from '../ports/schema-codec.ts'
+import { type SchemaCodec, type SchemaFile, type WriterSchema } from '../core/schema-codec.ts'
 import { requestAnyBroker } from '../../../client/cluster/request-any-broker.ts'
 import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
 import { SluiceError } from '../../../client/errors.ts'

@@ -11,7 +11,7 @@ import {
   schemaIdAt,
   subjectOf,
 } from '../../../protocol/core/record/schema-id.ts'
-import { type SchemaCodec } from '../ports/schema-codec.ts'
+import { type SchemaCodec } from '../core/schema-codec.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { type SchemaCache, schemaCacheOf } from './schema-cache.ts'
 import {

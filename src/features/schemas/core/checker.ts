@@ -1,6 +1,6 @@
 /**
  * The schema checker: parses, canonicalizes and compares schemas for the registry. It is one pure function from plain
- * data to plain data, which a node runs in a worker thread (`features/schemas/ports/schema-checker.ts`) so that a complex schema
+ * data to plain data, which a node runs in a worker thread (`features/schemas/ports.ts`) so that a complex schema
  * cannot block the event loop.
  */
 import { unreachable } from '../../../base/assert.ts'

@@ -3,7 +3,7 @@
  * no settings table, so no client can set or see it and no tool copies it to another cluster.
  */
 import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { type MetadataImage, type TopicImage } from '../../../cluster/metadata/core/image/image.ts'
+import type { MetadataImage, TopicImage } from '../../../cluster/metadata/core/image/image.ts'
 
 /** The value is the metadata log offset at which the topic was taken over. */
 export const takeoverKey = 'sluice.schema.takeover'

@@ -6,7 +6,7 @@ import { bundleOf } from '../core/json/bundle.ts'
 import { parseJsonSchema } from '../core/json/parse.ts'
 import { regExpOf } from '../core/json/pattern.ts'
 import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
-import { type SchemaCodec, type SchemaFile } from '../ports/schema-codec.ts'
+import { type SchemaCodec, type SchemaFile } from '../core/schema-codec.ts'
 import { loadLibrary } from './library.ts'
 import { RecordMemory } from './record-memory.ts'
 

@@ -6,7 +6,7 @@
 import { type OutputUnit, type Schema, Validator } from '@cfworker/json-schema'
 import { bundleOf } from '../core/json/bundle.ts'
 import { parseJsonSchema } from '../core/json/parse.ts'
-import { type WriterSchema } from '../ports/schema-codec.ts'
+import { type WriterSchema } from '../core/schema-codec.ts'
 
 /** Returns a function that describes the mismatch of a value, and names its field. Both throw for an invalid schema. */
 export function interpretedValidator({

@@ -6,7 +6,7 @@ import { textOf } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { isList, isObject, type Json, JsonNumber, parseJson } from '../../../base/json-value.ts'
 import { parseJsonSchema } from '../core/json/parse.ts'
-import { type SchemaCodec, type SchemaFile } from '../ports/schema-codec.ts'
+import { type SchemaCodec, type SchemaFile } from '../core/schema-codec.ts'
 import { jsonCodec, jsonValidator } from './json-codec.ts'
 import { formatMismatch, type Mismatch, prefixPath } from './mismatch.ts'
 

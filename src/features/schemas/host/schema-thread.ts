@@ -6,7 +6,7 @@
 import { Worker } from 'node:worker_threads'
 import { type Outcome, reject } from '../../../protocol/core/api/error-code.ts'
 import { type CheckRequest, type CheckResult } from '../core/check-request.ts'
-import { type SchemaChecker } from '../ports/schema-checker.ts'
+import { type SchemaChecker } from '../ports.ts'
 import { Semaphore, SemaphoreFullError } from '../../../runtime/semaphore.ts'
 
 const idleMs = 60_000

@@ -10,7 +10,7 @@ import { StepBudget } from '../../../base/step-budget.ts'
 import { schemaHeaderBytes, schemaIdAt } from '../../../protocol/core/record/schema-id.ts'
 import { interpretedValidator } from '../host/json-interpreter.ts'
 import { recordJson, type RecordJson } from '../host/record-json.ts'
-import { type WriterSchema } from '../ports/schema-codec.ts'
+import { type WriterSchema } from '../core/schema-codec.ts'
 import { decodedValueCountMax } from '../../../app/web/records/shown-record.ts'
 import {
   type EncodeResult,

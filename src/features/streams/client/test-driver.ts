@@ -110,10 +110,8 @@ interface Queue {
   }[]
 }
 
-
 /** An application repeats a call indefinitely after a transient error. Without delays, that would hang the test. */
 const repeatCountMax = 100
-
 
 /**
  * Runs a topology synchronously in a test, without a broker. Each topic has one partition.

@@ -1,7 +1,6 @@
 /** Maintains a table that has no writer, because it is disabled or its topic is deleted. Its rows still expire, and its garbage is deleted. */
 import { epoch, type TopicId } from '../../../base/id.ts'
 import { dynamicSetting } from '../../../config/effective-config.ts'
-import { storeMarkKey } from '../../tiered-storage/core/settings/store-marks.ts'
 import { type RowFilter } from '../core/rows/requests.ts'
 import { hasRowsToDelete, idlePolicy } from '../core/table/idle-tables.ts'
 import { markedRetentionMs } from '../core/table/table-mark.ts'
@@ -13,6 +12,7 @@ import { OwnedTable } from './owned-table.ts'
 import { reasonOf, TableFault } from './table-deps.ts'
 import { TableMaintenance } from './table-maintenance.ts'
 import { type WriterDeps } from './table-writer.ts'
+import { storeMarkKey } from '../../tiered-storage/core/index.ts'
 
 const intervalMsMax = 60_000
 

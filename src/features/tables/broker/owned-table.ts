@@ -5,7 +5,6 @@
  */
 import { present } from '../../../base/assert.ts'
 import { type Epoch, type TopicId } from '../../../base/id.ts'
-import { markLevel, storeMarkKey } from '../../tiered-storage/core/settings/store-marks.ts'
 import { firstTimes } from '../core/table/commit-times.ts'
 import { idlePolicy } from '../core/table/idle-tables.ts'
 import { isBehindMark, isMarkOf, tableMark } from '../core/table/table-mark.ts'
@@ -35,6 +34,7 @@ import {
   type TableHead,
   type TableStore,
 } from './table-store.ts'
+import { markLevel, storeMarkKey } from '../../tiered-storage/core/index.ts'
 
 /** The leadership of partition 0 that makes a broker the writer. */
 export interface WriterTerm {

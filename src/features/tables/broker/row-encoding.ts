@@ -7,10 +7,10 @@ import {
   type Side,
 } from '../core/rows/requests.ts'
 import { type TablePolicy } from '../core/table/table-policy.ts'
-import { type TypedSource } from '../../schemas/core/check-request.ts'
 import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
-import { type TableEncoder } from '../ports/table-encoder.ts'
+import { type TableEncoder } from '../ports.ts'
 import { type TableDeps, TableFault } from './table-deps.ts'
+import { type TypedSource } from '../../schemas/core/index.ts'
 
 export type Encoded = Extract<EncodeResult, { readonly type: 'encoded' }>
 

@@ -9,8 +9,8 @@ import { type Ports } from '../../../ports/ports.ts'
 import { type Lifecycle } from '../../../runtime/lifecycle.ts'
 import { type Notifier } from '../../../runtime/notifier.ts'
 import { type SteadyTime } from '../../../runtime/steady-time.ts'
-import { type StoreMarks } from '../../tiered-storage/broker/tiered/store-marks.ts'
 import { type LeaderCalls } from '../../../log/state-machine/leader-calls.ts'
+import { type StoreMarks } from '../../tiered-storage/index.ts'
 
 /** What every broker needs to read tables. */
 export interface WarehouseDeps {

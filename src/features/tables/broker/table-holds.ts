@@ -3,7 +3,6 @@
  * reads that from the warehouse in the background, and only on demand. Until it knows, it retains everything.
  */
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
-import { storeMarkKey } from '../../tiered-storage/core/settings/store-marks.ts'
 import { isBehindMark, tableMark } from '../core/table/table-mark.ts'
 import { branchOf } from '../core/table/table-metadata.ts'
 import { hasTable } from '../core/table/table-policy.ts'
@@ -12,6 +11,7 @@ import { Semaphore } from '../../../runtime/semaphore.ts'
 import { reasonOf, type WarehouseDeps } from './table-deps.ts'
 import { type StoredTable } from './table-store.ts'
 import { type Warehouse } from './warehouse.ts'
+import { storeMarkKey } from '../../tiered-storage/core/index.ts'
 
 interface Hold {
   table: StoredTable | undefined

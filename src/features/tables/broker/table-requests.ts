@@ -1,9 +1,19 @@
 /** Handles the requests about tables on any broker. It reads the warehouse itself, and passes commands to the writer. */
 import { isUuid, type NodeId, topicId, type TopicId } from '../../../base/id.ts'
 import { type Apis } from '../../../protocol/core/api/apis.ts'
-import { isRetriable, type Outcome, outcomeOf, reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
-import { type TableApi, type TableDescription, type TableName, type WriterStatus } from '../core/api/tables.ts'
-import { storeMarkKey, unsetMarkCommand } from '../../tiered-storage/core/settings/store-marks.ts'
+import {
+  isRetriable,
+  type Outcome,
+  outcomeOf,
+  reject,
+  type Rejection,
+} from '../../../protocol/core/api/error-code.ts'
+import {
+  type TableApi,
+  type TableDescription,
+  type TableName,
+  type WriterStatus,
+} from '../core/api/tables.ts'
 import { rejectFilter } from '../core/rows/row-filter.ts'
 import { describeTable, tableNameOf } from '../core/table/description.ts'
 import { hasTable, topicsWithTables } from '../core/table/table-policy.ts'
@@ -11,13 +21,20 @@ import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { reasonOf, type TableDeps } from './table-deps.ts'
 import { type TableManager } from './table-manager.ts'
-import { missingTable, type StoredTable, newTableUuid, type TableHead, type TableStore } from './table-store.ts'
+import {
+  missingTable,
+  type StoredTable,
+  newTableUuid,
+  type TableHead,
+  type TableStore,
+} from './table-store.ts'
 import { readEnds } from './topic-offsets.ts'
 import { type Warehouse } from './warehouse.ts'
 import { firstTimes } from '../core/table/commit-times.ts'
 import { pointerPath } from '../core/table/layout.ts'
 import { findGarbage } from '../core/table/maintenance.ts'
 import { emptyTable } from '../core/table/table-metadata.ts'
+import { storeMarkKey, unsetMarkCommand } from '../../tiered-storage/core/index.ts'
 
 type Handlers = {
   readonly [A in TableApi]: (
@@ -41,7 +58,6 @@ const configWaitMs = 1000
 /** Time reserved at each hop to send the caller an error before its deadline. */
 const responseMarginMs = 200
 
-
 interface Deletion {
   readonly store: TableStore
   readonly head: StoredTable | TableHead
@@ -50,7 +66,6 @@ interface Deletion {
 }
 
 const removeConcurrency = 16
-
 
 export class TableRequests {
   readonly #deps: TableDeps

@@ -6,14 +6,14 @@ import {
   type ServiceHandlers,
 } from '../../../log/broker/broker-services.ts'
 import { isUpToDateImage } from '../../../log/broker/broker-identity.ts'
-import { SchemaService } from '../../schemas/broker/schema-service.ts'
-import { TieredStorageService } from '../../tiered-storage/broker/tiered-storage-service.ts'
 import { type TableApi } from '../core/api/tables.ts'
 import { type TableDeps } from './table-deps.ts'
 import { TableHolds } from './table-holds.ts'
 import { TableManager } from './table-manager.ts'
 import { TableRequests } from './table-requests.ts'
 import { Warehouse } from './warehouse.ts'
+import { SchemaService } from '../../schemas/index.ts'
+import { TieredStorageService } from '../../tiered-storage/index.ts'
 
 export function tableService(broker: ServiceDeps): BrokerService {
   const { ports, identity, nodeConfig, metadata, background, time, leaderCalls, services } = broker

@@ -16,7 +16,7 @@ import { formatMetadata, parseMetadata } from '../core/table/metadata-json.ts'
 import { type TableMetadata } from '../core/table/table-metadata.ts'
 import { type Entropy } from '../../../ports/entropy.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
-import { type Bucket } from '../../tiered-storage/broker/tiered/bucket.ts'
+import { type Bucket } from '../../tiered-storage/index.ts'
 
 /** What a write of the pointer must follow. */
 export interface TableHead {

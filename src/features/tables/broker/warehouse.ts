@@ -3,10 +3,9 @@ import { isUuid, topicId, type TopicId } from '../../../base/id.ts'
 import { warehouseKey, warehouseUrlOf } from '../settings.ts'
 import { tablePrefix, warehousePrefix } from '../core/table/layout.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
-import { Bucket } from '../../tiered-storage/broker/tiered/bucket.ts'
-import { StoreCheck } from '../../tiered-storage/broker/tiered/store-check.ts'
 import { type WarehouseDeps } from './table-deps.ts'
 import { TableStore } from './table-store.ts'
+import { Bucket, StoreCheck } from '../../tiered-storage/index.ts'
 
 /** One failed upload among a commit's many should not discard the others. */
 const retryBudgetMs = 5000

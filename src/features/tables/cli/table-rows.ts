@@ -5,6 +5,8 @@ import { SluiceError } from '../../../client/errors.ts'
 import { CommandError } from '../../../app/operations/failure.ts'
 import { parseInteger } from '../../../app/operations/integers.ts'
 import { type Client } from '../../../app/sdk/client.ts'
+import { present } from '../../../base/assert.ts'
+import { recordSchemas } from '../../admin.ts'
 
 export interface RowOptions {
   readonly key?: readonly string[]
@@ -59,8 +61,7 @@ export async function encodedKeys(
     .list({ subject: subjectOf(topic, 'key'), withDeleted: true })
     .catch(ignoring('SUBJECT_NOT_FOUND', 'SCHEMA_REGISTRY_OFF'))
   if (versions === undefined) return []
-  const { ReadableRecords } = await import('../../schemas/admin/readable-records.ts')
-  const records = new ReadableRecords(client, {})
+  const records = await present(recordSchemas, 'the schemas feature').converterOf(client, {})
   const keys: Uint8Array[] = []
   for (const { id: schemaId } of versions)
     for (const json of texts.flatMap((text) => [text, JSON.stringify(text)])) {

@@ -3,12 +3,8 @@
  * A field never fills a column of another name while a column has its own.
  */
 import { aliasCountMax } from './rows/limits.ts'
-import {
-  jsonText,
-  type SourceField,
-  type SourceType,
-} from '../../schemas/core/rows/record-reader.ts'
 import { type Field, type IcebergType } from './schema.ts'
+import { jsonText, type SourceField, type SourceType } from '../../schemas/core/index.ts'
 
 /** The prefix of the built-in columns and the partition field, and Iceberg's metadata columns, which Spark reserves. */
 export const reservedName =

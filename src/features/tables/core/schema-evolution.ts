@@ -7,20 +7,6 @@ import { SchemaError, type StepBudget } from '../../../base/step-budget.ts'
 import { columnNameOf, keysOf, keysToStore, matchColumns, reservedName } from './column-matching.ts'
 import { aliasCountMax } from './rows/limits.ts'
 import {
-  cellsOf,
-  type SourceField,
-  type SourceType,
-  type TextType,
-} from '../../schemas/core/rows/record-reader.ts'
-import {
-  type Cell,
-  InexactCell,
-  type Row,
-  type PrimitiveType,
-  columnCountMax,
-  fieldNameLengthMax,
-} from '../../schemas/core/rows/cells.ts'
-import {
   builtInColumns,
   type Field,
   type IcebergType,
@@ -28,6 +14,18 @@ import {
   lastColumnId,
   type TableSchema,
 } from './schema.ts'
+import {
+  type Cell,
+  cellsOf,
+  columnCountMax,
+  fieldNameLengthMax,
+  InexactCell,
+  type PrimitiveType,
+  type Row,
+  type SourceField,
+  type SourceType,
+  type TextType,
+} from '../../schemas/core/index.ts'
 
 export interface Evolution {
   /** The same object if nothing changed. */

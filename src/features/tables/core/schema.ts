@@ -3,9 +3,9 @@
  * plain data. No change reuses a field ID, and only a rebuild with another key type replaces a field. Its conversion to
  * and from Iceberg's JSON is exact.
  */
-import { type PrimitiveType, primitiveKinds } from '../../schemas/core/rows/cells.ts'
 import { parseJson, stringsOf } from '../../../base/json-value.ts'
 import { SchemaError } from '../../../base/step-budget.ts'
+import { primitiveKinds, type PrimitiveType } from '../../schemas/core/index.ts'
 
 /** Every field, list element and map value is optional. A map's key is required. */
 export type IcebergType =
@@ -50,9 +50,7 @@ export const builtInColumns = [
 export const tombstoneColumn = '_kafka_tombstone'
 export const keyFieldsColumn = '_kafka_key_fields'
 
-
 const sourcePrefix = 'Source fields: '
-
 
 /** The schema of a new table in format 1. */
 export function initialSchema(modes: {

@@ -10,9 +10,9 @@ import { snappyCompress } from 'hyparquet-writer/src/snappy.js'
 import { freeBuffer } from '../../../base/buffer-refcount.ts'
 import { assert, present } from '../../../base/assert.ts'
 import { isWide } from '../core/rows/columns.ts'
-import { type Cell } from '../../schemas/core/rows/cells.ts'
 import { type Leaf } from './parquet-schema.ts'
 import { type Chunk, type ChunkStatistics, comparedBytes, statisticsOf } from './statistics.ts'
+import { type Cell } from '../../schemas/core/index.ts'
 
 /** Compressing less than this costs more than it saves. */
 const compressedBytesMin = 1024

@@ -11,12 +11,12 @@ import { parquetMetadata } from 'hyparquet/src/metadata.js'
 import { deserializeTCompactProtocol } from 'hyparquet/src/thrift.js'
 import { MalformedBytesError, textOf } from '../../../base/bytes.ts'
 import { type Column, isWide } from '../core/rows/columns.ts'
-import { type Cell, type Row } from '../../schemas/core/rows/cells.ts'
 import { type TableSchema } from '../core/schema.ts'
 import { unscaledOf } from '../../../base/decimal.ts'
 import { type StoredGroup } from './file-writer.ts'
 import { type Leaf, type ParquetSchema, parquetSchemaOf } from './parquet-schema.ts'
 import { type Chunk, type StoredStatistics, storedStatisticsOf } from './statistics.ts'
+import { type Cell, type Row } from '../../schemas/core/index.ts'
 
 /** The path to a chunk's statistics in Thrift's `FileMetaData`. */
 interface StoredFooter {

@@ -9,12 +9,11 @@ import { freeBuffer } from '../../../base/buffer-refcount.ts'
 import { present } from '../../../base/assert.ts'
 import { type Column, type RowSize } from '../core/rows/columns.ts'
 import { type FileWriter } from '../core/rows/encoding.ts'
-import { cellsOf } from '../../schemas/core/rows/record-reader.ts'
-import { type Cell, type Row } from '../../schemas/core/rows/cells.ts'
 import { type TableSchema } from '../core/schema.ts'
 import { ColumnWriter } from './column-writer.ts'
 import { type Leaf, type ParquetSchema, parquetSchemaOf } from './parquet-schema.ts'
 import { type Chunk, metricsOf } from './statistics.ts'
+import { type Cell, cellsOf, type Row } from '../../schemas/core/index.ts'
 
 /** A row group ends at the first of these. A null only has a level, which takes far less memory than a value. */
 export const rowGroupLimits = {

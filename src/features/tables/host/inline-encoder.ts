@@ -1,20 +1,18 @@
 /** Implements the `TableEncoder` port with Parquet files, in the calling thread. A node calls it from its worker thread. */
-import { avroRows } from '../../schemas/core/rows/avro-rows.ts'
 import { measure } from '../core/rows/columns.ts'
 import { type EncodingParts } from '../core/rows/encoding.ts'
-import { jsonRows } from '../../schemas/core/rows/json-rows.ts'
 import { type EncodedFile, type MergeRequest } from '../core/rows/requests.ts'
-import { type Row } from '../../schemas/core/rows/cells.ts'
 import { matchesFilter } from '../core/rows/row-filter.ts'
 import { builtInColumns } from '../core/schema.ts'
 import { type Compressor } from '../../../ports/compressor.ts'
 import { StorageFault } from '../../../ports/fault.ts'
-import { type TableEncoder } from '../ports/table-encoder.ts'
-import { encodeBatches } from '../broker/rows/encode-batches.ts'
-import { protobufRows } from '../../schemas/host/protobuf-rows.ts'
+import { type TableEncoder } from '../ports.ts'
+import { encodeBatches } from '../broker/encode-batches.ts'
 import { ParquetFileReader } from './file-reader.ts'
 import { ParquetFileWriter, rowGroupLimits, type StoredGroup } from './file-writer.ts'
 import { parquetSchemaOf } from './parquet-schema.ts'
+import { avroRows, jsonRows, type Row } from '../../schemas/core/index.ts'
+import { protobufRows } from '../../schemas/host/index.ts'
 
 const parts: EncodingParts = {
   formats: { AVRO: avroRows, JSON: jsonRows, PROTOBUF: protobufRows },

@@ -9,7 +9,7 @@ import { Worker } from 'node:worker_threads'
 import type { EncodeRequest, MergeRequest } from '../core/rows/requests.ts'
 import type { TableSchema } from '../core/schema.ts'
 import { StorageFault, type StorageFaultCode } from '../../../ports/fault.ts'
-import type { TableEncoder } from '../ports/table-encoder.ts'
+import type { TableEncoder } from '../ports.ts'
 import { Semaphore, SemaphoreFullError } from '../../../runtime/semaphore.ts'
 
 export type EncoderCall =

@@ -4,20 +4,17 @@
  */
 import { fromBase64 } from '../../../base/base64.ts'
 import { textOf, utf8 } from '../../../base/bytes.ts'
-import { avroRows } from '../../schemas/core/rows/avro-rows.ts'
 import { isWide } from '../core/rows/columns.ts'
 import { type EncodingParts } from '../core/rows/encoding.ts'
-import { jsonRows } from '../../schemas/core/rows/json-rows.ts'
-import { cellsOf } from '../../schemas/core/rows/record-reader.ts'
 import { type EncodedFile } from '../core/rows/requests.ts'
-import { type Cell, type Row } from '../../schemas/core/rows/cells.ts'
 import { matchesFilter } from '../core/rows/row-filter.ts'
 import { childrenOf, type IcebergType } from '../core/schema.ts'
 import { SchemaError } from '../../../base/step-budget.ts'
 import { type Compressor } from '../../../ports/compressor.ts'
 import { StorageFault } from '../../../ports/fault.ts'
-import { type TableEncoder } from '../ports/table-encoder.ts'
-import { encodeBatches } from '../broker/rows/encode-batches.ts'
+import { type TableEncoder } from '../ports.ts'
+import { encodeBatches } from '../broker/encode-batches.ts'
+import { avroRows, type Cell, cellsOf, jsonRows, type Row } from '../../schemas/core/index.ts'
 
 const parts: EncodingParts = {
   formats: {

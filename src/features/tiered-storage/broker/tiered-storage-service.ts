@@ -20,9 +20,7 @@ import { reject } from '../../../protocol/core/api/error-code.ts'
 import { type BrokerHealth } from '../../../protocol/core/api/health.ts'
 import { type ObjectStoreState } from '../../../protocol/core/api/log-directories.ts'
 import { localNodePrincipal } from '../../../protocol/core/api/request-context.ts'
-import { QueueService } from '../../queues/broker/queue-service.ts'
-import { SchemaService } from '../../schemas/broker/schema-service.ts'
-import { restoreHealth, uploadHealth } from '../core/health/backup-health.ts'
+import { restoreHealth, uploadHealth } from '../core/health.ts'
 import { isRemoteStorageEnabled } from '../core/tiered/policy.ts'
 import { BackupManager } from './backup/backup-manager.ts'
 import { restoreRecords } from './restore-records.ts'
@@ -31,6 +29,8 @@ import { type BrokerTaskDeps, RemoteLogManager } from './tiered/remote-log-manag
 import { type StoreCheck } from './tiered/store-check.ts'
 import { StoreMarks } from './tiered/store-marks.ts'
 import { type TierBrokerDeps } from './tiered/tier-deps.ts'
+import { QueueService } from '../../queues/index.ts'
+import { SchemaService } from '../../schemas/index.ts'
 
 const timeoutMs = 10_000
 

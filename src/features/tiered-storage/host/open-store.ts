@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { formats } from '../../../config/formats.ts'
 import { hasException } from '../../../config/security-policy.ts'
 import { type Settings } from '../../../config/settings.ts'
-import { type ObjectStore } from '../ports/object-store.ts'
+import { type ObjectStore } from '../ports.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { keepFreedMemory } from '../../../host/system/memory/freed-memory.ts'
 

@@ -10,7 +10,7 @@ import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { crc32c } from '../../../base/crc32c.ts'
-import { type ByteRange, type ObjectStore, type VersionedObject } from '../ports/object-store.ts'
+import { type ByteRange, type ObjectStore, type VersionedObject } from '../ports.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { optionalModule } from '../../../host/system/optional-module.ts'
 import { ownEntry } from '../../../base/own-entry.ts'
@@ -57,7 +57,6 @@ type ChecksumAlgorithm = 'crc32c' | 'md5'
 /** MD5 is computed in steps of this size, which block the event loop for about 2 ms each. */
 const md5StepBytes = 1024 * 1024
 
-
 interface S3Error {
   /** The S3 error code, or `HTTP 502` and the like for a response without one, such as a proxy's. */
   readonly name: string
@@ -100,7 +99,6 @@ const transientNames = [
   ...['ExpiredToken', 'TokenRefreshRequired'],
 ]
 const transientStatuses = [307, 408, 409, 429, 499]
-
 
 export class S3Store implements ObjectStore {
   readonly url: string

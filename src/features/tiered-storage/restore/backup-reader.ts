@@ -6,10 +6,6 @@
 import { isUuid, offset, type Offset } from '../../../base/id.ts'
 import { ProducerState } from '../../../log/partitions/core/producer-state.ts'
 import {
-  decodeRegistrySnapshot,
-  type RegistrySnapshot,
-} from '../../schemas/core/registry/snapshot.ts'
-import {
   decodeDeletion,
   decodeInventory,
   decodeGroupOffsets,
@@ -43,6 +39,7 @@ import { sliceRun, maxOffset, indexOfBatch, minOffset } from '../../../log/stora
 import { type Bucket } from '../broker/tiered/bucket.ts'
 import { type StoredManifest, StoredPartition } from '../broker/tiered/stored-partition.ts'
 import { type StoredSeries } from '../broker/tiered/stored-series.ts'
+import { decodeRegistrySnapshot, type RegistrySnapshot } from '../../schemas/core/index.ts'
 
 /** The backup of one topic. */
 export interface TopicBackup extends TopicLocation {

@@ -1,7 +1,6 @@
 /** Reads the records of a backup, for the topics whose contents a restore must understand. */
 import { offset } from '../../../base/id.ts'
 import { scheduledTopic, schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { ScheduledTally } from '../core/backup/scheduled-tally.ts'
 import {
   compression,
   forEachBatch,
@@ -9,13 +8,13 @@ import {
   withCompressedRecords,
 } from '../../../protocol/core/record/batch-header.ts'
 import { readRecords } from '../../../protocol/core/record/batch-reader.ts'
-import { registryCodec } from '../../schemas/core/registry/records.ts'
-import { Registry } from '../../schemas/core/registry/registry.ts'
 import { type KeyedRecord } from '../../../log/state-machine/core/state-machine.ts'
 import { type Compressor, inflateBatch } from '../../../ports/compressor.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { type BackupReader, type TopicBackup } from './backup-reader.ts'
 import { type RestorePoint, topicBackupOf } from './point-reader.ts'
+import { ScheduledTally } from '../../queues/core/index.ts'
+import { Registry, registryCodec } from '../../schemas/core/index.ts'
 
 type BackupRecord = KeyedRecord & { readonly partition: number }
 

@@ -5,7 +5,6 @@ import { pointOwnership } from '../core/backup/point-ownership.ts'
 import { type PointDocument } from '../core/backup/restore-point.ts'
 import { isQuotaEntity } from '../../../config/client-quotas.ts'
 import { consumerLag } from '../../../log/coordinators/core/lag.ts'
-import { decodeShare, shareLag } from '../../queues/core/partition/saved-share.ts'
 import { bytesOf } from '../core/tiered/manifest.ts'
 import { type Compressor } from '../../../ports/compressor.ts'
 import { type BackupReader } from './backup-reader.ts'
@@ -13,6 +12,7 @@ import { registryOf, scheduledOf } from './backup-records.ts'
 import { type NotRestored } from './not-restored.ts'
 import { orDamage, type RestorePoint } from './point-reader.ts'
 import { omissionsOf } from './restore-cluster.ts'
+import { decodeShare, shareLag } from '../../queues/core/index.ts'
 
 export interface TopicContents {
   readonly name: string

@@ -5,14 +5,6 @@
  */
 import { offset } from '../../../base/id.ts'
 import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
-import {
-  planRestore,
-  recordsOf,
-  type RegistrySnapshot,
-  type RestorePlan,
-} from '../../schemas/core/registry/snapshot.ts'
-import { registryCodec, type RegistryRecord } from '../../schemas/core/registry/records.ts'
-import { Registry } from '../../schemas/core/registry/registry.ts'
 import { type ClusterClient } from '../../../client/client.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { sleep } from '../../../runtime/sleep.ts'
@@ -20,6 +12,15 @@ import { type BackupReader } from './backup-reader.ts'
 import { registryOf } from './backup-records.ts'
 import { type RestorePoint } from './point-reader.ts'
 import { type RestoreOptions } from './restore.ts'
+import {
+  planRestore,
+  recordsOf,
+  Registry,
+  registryCodec,
+  type RegistryRecord,
+  type RegistrySnapshot,
+  type RestorePlan,
+} from '../../schemas/core/index.ts'
 
 type DryRun = Pick<RestoreOptions, 'isDryRun'>
 type Client = Pick<ClusterClient, 'admin' | 'connection' | 'producer' | 'consumer'>

@@ -2,12 +2,11 @@
 import { type ItemError } from '../../../protocol/core/api/error-code.ts'
 import { restoredShares } from '../core/backup/restored-state.ts'
 import { type Admin } from '../../../client/admin/admin.ts'
-import { alterShareOffsets } from '../../queues/client/admin/alter-share-offsets.ts'
-import { CoordinatorClient } from '../../../client/cluster/coordinator-client.ts'
 import { type NewTopicIds } from './new-topic-ids.ts'
 import { groupsWithMembers } from './planned-topic.ts'
 import { type RestorePoint } from './point-reader.ts'
 import { type RestoreTarget } from './restore-metadata.ts'
+import { present } from '../../../base/assert.ts'
 
 /** Covers the topics in `newIds`. Returns each group that reads one, with the error if the cluster rejected its state. */
 export async function restoreShares(
@@ -27,8 +26,8 @@ export async function restoreShares(
       results.set(groupId, busy.has(groupId) ? { code: 'NON_EMPTY_GROUP', message } : undefined)
       continue
     }
-    const calls = new CoordinatorClient(cluster, { type: 'group', key: groupId })
-    const outcome = await alterShareOffsets(calls, { groupId, partitions }, deadline())
+    const shareGroups = present(cluster.hooks.shareGroups, 'the share groups of the client')
+    const outcome = await shareGroups.alterOffsets({ groupId, partitions }, deadline())
     results.set(
       groupId,
       outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome,

@@ -16,7 +16,7 @@
 import { concatBytes } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { type Random } from '../../../base/random.ts'
-import { type ObjectStore, type VersionedObject } from '../ports/object-store.ts'
+import { type ObjectStore, type VersionedObject } from '../ports.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { type SimProcess } from '../../../testkit/sim/runtime/sim-process.ts'
 import { type Timeline } from '../../../testkit/sim/runtime/timeline.ts'
@@ -39,8 +39,6 @@ export type StoreChange = (key: string, bytes: Uint8Array | undefined) => void
 const url = 'sim://bucket'
 const usualMsMax = 10
 const slowMsMax = 3000
-
-
 
 export class SimObjectStore implements SimulatedPorts {
   /** The objects by key. Tests may modify the map to simulate outside access to the bucket. */

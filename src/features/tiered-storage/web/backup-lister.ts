@@ -8,7 +8,7 @@ import { HttpError } from '../../../protocol/http/routes.ts'
 import { BackupReader } from '../restore/backup-reader.ts'
 import { describeUnreadable } from '../restore/choose-backups.ts'
 import { listSeries } from '../restore/point-reader.ts'
-import { type ObjectStore } from '../ports/object-store.ts'
+import { type ObjectStore } from '../ports.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { Bucket, briefBudgetMs } from '../broker/tiered/bucket.ts'
 import {

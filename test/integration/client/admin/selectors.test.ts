@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/testkit/index.ts'
-import { type DeadLetterSelector } from '../../../../src/features/queues/client/admin/dead-letter-admin.ts'
+import { type DeadLetterSelector } from '../../../../src/features/queues/client/admin/dead-letters/dead-letter-admin.ts'
 import { reasonOf } from '../../../../src/client/handler/dead-letter.ts'
 import { startCluster } from '../start-cluster.ts'
 

@@ -17,7 +17,11 @@ import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { type ScenarioWorkload } from '../cluster/scenario-workload.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
-import { SimObjectStore, type StoreFaultKind, frozenStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
+import {
+  SimObjectStore,
+  type StoreFaultKind,
+  frozenStore,
+} from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { SimCluster } from '../../../../src/testkit/sim/sim-cluster.ts'
 import { checkIncluded, checkResumed } from './drill-rules.ts'
 import { Drill, drillTopics, readDrillTopics, rowsConfig } from './drill.ts'

@@ -29,7 +29,7 @@ import {
 import { describeBackupLoss } from '../../../../src/features/tiered-storage/restore/restore.ts'
 import { verifyTopic } from '../../../../src/features/tiered-storage/restore/verify.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'
-import { type ObjectStore } from '../../../../src/features/tiered-storage/ports/object-store.ts'
+import { type ObjectStore } from '../../../../src/features/tiered-storage/ports.ts'
 import { Bucket } from '../../../../src/features/tiered-storage/broker/tiered/bucket.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import {

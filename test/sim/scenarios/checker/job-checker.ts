@@ -5,7 +5,7 @@
 import {
   type JobInfo,
   type JobState,
-} from '../../../../src/features/queues/client/admin/job-types.ts'
+} from '../../../../src/features/queues/client/admin/jobs/job-types.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 
 interface JobHistory {

@@ -9,7 +9,7 @@
  * - L5: nothing is delivered while every broker knows that the group is paused.
  * - L6: a record is not delivered once it has been discarded.
  */
-import { type QueueLimits } from '../../../../src/features/queues/core/settings/queue-limits.ts'
+import { type QueueLimits } from '../../../../src/features/queues/core/settings/queue-settings.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { type QueueEvent } from './queue-checker.ts'
 

@@ -10,7 +10,7 @@ import { TransportFault } from '../../../../src/ports/fault.ts'
 import {
   type KafkaConnection,
   type KafkaConnector,
-} from '../../../../src/features/mirrors/ports/kafka-connector.ts'
+} from '../../../../src/features/mirrors/ports.ts'
 import { simEntropy } from '../../../../src/testkit/sim/runtime/sim-entropy.ts'
 import { type SimProcess } from '../../../../src/testkit/sim/runtime/sim-process.ts'
 import { type Timeline } from '../../../../src/testkit/sim/runtime/timeline.ts'

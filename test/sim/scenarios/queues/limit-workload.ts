@@ -8,7 +8,7 @@ import { groupResource } from '../../../../src/config/settings/group-settings.ts
 import {
   type QueueLimits,
   queueLimitsOf,
-} from '../../../../src/features/queues/core/settings/queue-limits.ts'
+} from '../../../../src/features/queues/core/settings/queue-settings.ts'
 import { discardJobs } from '../../../../src/features/queues/client/admin/discard-jobs.ts'
 import { type PortableClient } from '../../../portable-client.ts'
 import { SluiceError } from '../../../../src/client/errors.ts'

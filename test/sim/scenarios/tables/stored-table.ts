@@ -16,7 +16,7 @@ import {
   type Snapshot,
   type TableMetadata,
 } from '../../../../src/features/tables/core/table/table-metadata.ts'
-import { type TableEncoder } from '../../../../src/features/tables/ports/table-encoder.ts'
+import { type TableEncoder } from '../../../../src/features/tables/ports.ts'
 
 type Objects = ReadonlyMap<string, Uint8Array>
 

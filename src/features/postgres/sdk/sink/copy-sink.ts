@@ -5,7 +5,11 @@
 import { present } from '../../../../base/assert.ts'
 import { connectorTopic } from '../../../../cluster/ownership/core/names.ts'
 import { currentName } from '../../core/tables.ts'
-import { type ConsistentPoint, type PointTable, type TableLayout } from '../../core/consistent-point.ts'
+import {
+  type ConsistentPoint,
+  type PointTable,
+  type TableLayout,
+} from '../../core/consistent-point.ts'
 import { isDueForRefresh, mayMissTombstone } from '../../core/tombstone-guard.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { SluiceError } from '../../../../app/sdk/index.ts'
@@ -47,7 +51,6 @@ export interface CopyScope {
   }
 }
 
-
 /** As PostgreSQL's own subscriber does, it turns off triggers, rules and foreign keys until the transaction ends. */
 const replicaRoleSql = 'SET LOCAL session_replication_role = replica'
 
@@ -68,7 +71,6 @@ const targetsSql = `
   FROM unnest($1::text[], $2::text[]) WITH ORDINALITY given (schema, name, position)
     LEFT JOIN pg_namespace n ON nspname = schema LEFT JOIN pg_class c ON relnamespace = n.oid AND relname = name
   ORDER BY position`
-
 
 export async function runSourceCopy(session: Session<PostgresCopyOptions>): Promise<void> {
   const { source, createTable: createsTables = false } = session.options

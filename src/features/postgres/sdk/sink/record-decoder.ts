@@ -9,16 +9,18 @@ import { currentName } from '../../core/tables.ts'
 import { currentKeyFields, type SourceTable } from '../../core/source-rows.ts'
 import { jsonNullsHeader, jsonFields, jsonItems, jsonString } from '../../core/values.ts'
 import { schemaIdAt } from '../../../../protocol/core/record/schema-id.ts'
-import { recordJson, type RecordJson } from '../../../schemas/host/record-json.ts'
-import { type Client, type HandledRecord, SluiceError, type WriterSchema } from '../../../../app/sdk/index.ts'
+import {
+  type Client,
+  type HandledRecord,
+  SluiceError,
+  type WriterSchema,
+} from '../../../../app/sdk/index.ts'
 import { stringOf } from '../topic-reader.ts'
-import { type DescField } from '@bufbuild/protobuf'
-import { parseAvro } from '../../../schemas/core/avro/parse.ts'
-import { type AvroType } from '../../../schemas/core/avro/types.ts'
+import type { DescField } from '@bufbuild/protobuf'
 import { isObject, type Json, parseJson, stringsOf } from '../../../../base/json-value.ts'
 import { StepBudget } from '../../../../base/step-budget.ts'
-import { scalarNames } from '../../../schemas/core/protobuf/file.ts'
-import { messageIn, writerFile } from '../../../schemas/host/protobuf-library.ts'
+import { messageIn, recordJson, type RecordJson, writerFile } from '../../../schemas/host/index.ts'
+import { type AvroType, parseAvro, scalarNames } from '../../../schemas/core/index.ts'
 
 export type SinkRecord = HandledRecord<Uint8Array, Uint8Array | undefined>
 
@@ -43,7 +45,6 @@ const lookupTimeoutMs = 15_000
 /** With these, the bytes may only happen to start like a schema ID. */
 const noSchemaCodes = ['SCHEMA_REGISTRY_OFF', 'SCHEMA_NOT_FOUND', 'INVALID_SCHEMA']
 
-
 const timestamptz = 'timestamp with time zone'
 
 /** The names of all three formats, which agree where they overlap. */
@@ -62,7 +63,6 @@ const namesByType = {
   timestamp: ['local-timestamp'],
   [timestamptz]: ['timestamp', 'google.protobuf.Timestamp'],
 }
-
 
 /** An error that is specific to one record, and so follows the failure policy. */
 export function misfit(message: string, cause?: unknown): SluiceError {

@@ -36,8 +36,6 @@ const systemColumns = ['tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid']
 /** PostgreSQL rejects the first, and the driver would replace the second. */
 const nulOrLoneSurrogate = /[\0\p{Surrogate}]/u
 
-
-
 export class TargetTable {
   /** Quoted for SQL, as is `sqlName`. */
   readonly schema: string

@@ -10,7 +10,7 @@ import { type ColumnUse, projectChange, projectRelation } from '../../core/selec
 import { sleep } from '../../../../runtime/sleep.ts'
 import { SluiceError } from '../../../../app/sdk/index.ts'
 import { clock } from '../connector.ts'
-import { RowFilter } from './row-filter.ts'
+import { RowFilter } from './tables/row-filter.ts'
 import { type SourceSession } from './source-session.ts'
 
 /** Replaces a change that cannot be selected. With an error its table must stop, and otherwise it needs a snapshot. */

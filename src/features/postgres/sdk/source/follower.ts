@@ -20,7 +20,7 @@ import { SluiceError } from '../../../../app/sdk/index.ts'
 import { clock, pollIntervalMs } from '../connector.ts'
 import { connectorError } from '../errors.ts'
 import { TopicReader } from '../topic-reader.ts'
-import { compareTables, type Depth } from './captured-tables.ts'
+import { compareTables, type Depth } from './tables/captured-tables.ts'
 import { type MessageReader, type MissedChange } from './change-selector.ts'
 import { type ChangeStream } from './change-stream.ts'
 import { Relations } from './relations.ts'
@@ -35,7 +35,7 @@ import {
   oversizedTableOf,
   problemOf,
   tableError,
-} from './table-problems.ts'
+} from './tables/table-problems.ts'
 import { ToastValues } from './toast-values.ts'
 import { deletionsOf } from './topic-rows.ts'
 import { readVisibility, WalProgress } from './wal-progress.ts'
@@ -51,9 +51,7 @@ const pointIntervalMsMin = 200
 const comparisonShare = 0.05
 const maintenanceIntervalMs = 50
 
-
 const concurrencyMax = 16
-
 
 export class Follower implements AsyncDisposable {
   readonly #session: SourceSession

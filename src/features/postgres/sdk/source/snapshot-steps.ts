@@ -17,7 +17,7 @@ import { type WrittenKeys, WrittenMultiset } from './written-rows.ts'
 import { present } from '../../../../base/assert.ts'
 import { rowFilterOf } from '../../core/selection.ts'
 import { quoteName } from '../../core/sink-statements.ts'
-import { withoutRowValues } from './row-filter.ts'
+import { withoutRowValues } from './tables/row-filter.ts'
 
 export interface Step {
   /** The step may commit once the stream has reached this LSN. */
@@ -45,7 +45,6 @@ export interface TaskContext {
 
 const stepBytesMax = 4_194_304
 
-
 /** 4 MiB with the default page size. */
 const pagesPerRange = 512
 
@@ -55,7 +54,6 @@ interface Leaf {
   /** Its rows, as SQL from `FROM` to the end of a `WHERE` clause. */
   readonly source: string
 }
-
 
 /** Returns false if the table was altered, so that the task must start again with its new definition. */
 export async function* stepsOf(context: TaskContext): AsyncGenerator<Step, boolean> {

@@ -16,7 +16,7 @@ import { openReplication } from './slot.ts'
 import { isAltered, type Step, stepsOf, type TaskContext, writersOf } from './snapshot-steps.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
-import { isOversized, oversizedError, problemOf } from './table-problems.ts'
+import { isOversized, oversizedError, problemOf } from './tables/table-problems.ts'
 import { readVisibility, type WalProgress } from './wal-progress.ts'
 import { WrittenKeys, WrittenMultiset } from './written-rows.ts'
 

@@ -3,7 +3,7 @@ import { type RecordContext } from '../../core/change-records.ts'
 import { type Catalog } from '../catalog.ts'
 import { type Session } from '../connector.ts'
 import { type PostgresSourceOptions } from '../options.ts'
-import { type TableSelection } from './table-selection.ts'
+import { type TableSelection } from './tables/table-selection.ts'
 
 export interface SourceSession extends Session<PostgresSourceOptions> {
   readonly catalog: Catalog

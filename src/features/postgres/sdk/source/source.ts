@@ -6,24 +6,35 @@ import { Catalog } from '../catalog.ts'
 import { type Session, clock } from '../connector.ts'
 import { connectorError, resnapshotError, sqlStateOf } from '../errors.ts'
 import { type PostgresSourceOptions } from '../options.ts'
-import { compareTables, describeListed } from './captured-tables.ts'
+import { compareTables, describeListed } from './tables/captured-tables.ts'
 import { ChangeStream } from './change-stream.ts'
 import { Follower } from './follower.ts'
-import { publishGeneratedColumns } from './publication.ts'
-import { checkServer, checkSlot, createSlot, databaseIdOf, findSlot, isSnapshotRequested, slotNameOf, walEndOf, openReplication, otherHistoryError, releaseSlot, startStatementOf } from './slot.ts'
+import { publishGeneratedColumns } from './tables/publication.ts'
+import {
+  checkServer,
+  checkSlot,
+  createSlot,
+  databaseIdOf,
+  findSlot,
+  isSnapshotRequested,
+  slotNameOf,
+  walEndOf,
+  openReplication,
+  otherHistoryError,
+  releaseSlot,
+  startStatementOf,
+} from './slot.ts'
 import { waitLimitMsOf } from './snapshot.ts'
 import { SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
-import { checkTables } from './table-checks.ts'
-import { TableSelection } from './table-selection.ts'
+import { checkTables } from './tables/table-checks.ts'
+import { TableSelection } from './tables/table-selection.ts'
 import { isProvenBy, type Proof, provenPartOf } from '../../core/history.ts'
 import { parseLsn, standbyStatus } from '../../core/pgoutput.ts'
 import { CopyStream } from './copy-stream.ts'
 
-
 const keepaliveIntervalMs = 1000
 const silenceMsMax = 120_000
-
 
 export async function runSource(base: Session<PostgresSourceOptions>): Promise<void> {
   const session = sourceSessionOf(base)

@@ -33,10 +33,8 @@ export interface Completion {
   readonly staleTopics: readonly string[]
 }
 
-
 /** Reading on to the next wanted offset is cheaper than another request, up to this distance. */
 const gapMax = 16
-
 
 export class ToastValues implements Disposable {
   readonly #session: SourceSession

@@ -12,7 +12,7 @@ import { type CapturedTable } from '../../core/tables.ts'
 import { type RawRecord, stringOf, TopicReader } from '../topic-reader.ts'
 import { DiskMap } from './disk-map.ts'
 import { type SourceSession } from './source-session.ts'
-import { needsNewTopic } from './table-problems.ts'
+import { needsNewTopic } from './tables/table-problems.ts'
 
 export interface Sweep {
   /** The relations whose rows are deleted. Null stands for all. */

@@ -13,7 +13,7 @@ import { type CapturedTable, type SnapshotTask, currentFields } from '../../core
 import { stringOf, TopicReader } from '../topic-reader.ts'
 import { DiskMap } from './disk-map.ts'
 import { type SourceSession } from './source-session.ts'
-import { keylessError, needsNewTopic } from './table-problems.ts'
+import { keylessError, needsNewTopic } from './tables/table-problems.ts'
 import { leafIdOf } from './topic-rows.ts'
 
 interface WrittenRows extends Disposable {

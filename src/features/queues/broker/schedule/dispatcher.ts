@@ -42,7 +42,7 @@ import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { SchemaIds } from './schema-ids.ts'
-import { UniqueChecks, OverlapChecks } from './unique-checks.ts'
+import { UniqueChecks, OverlapChecks } from './job-checks.ts'
 
 export interface DispatcherOptions {
   readonly deps: ScheduleDeps

@@ -18,13 +18,27 @@ import {
   type ListScheduledRequest,
   type ListScheduledResponse,
 } from '../../core/api/scheduled.ts'
-import { type ChangeScheduleRequest, type ChangeScheduleResponse, type ListSchedulesRequest, type ListSchedulesResponse, unregisteredSchemaId } from '../../core/api/schedules.ts'
-import { type SchedulesState } from '../../core/health/queue-health.ts'
+import {
+  type ChangeScheduleRequest,
+  type ChangeScheduleResponse,
+  type ListSchedulesRequest,
+  type ListSchedulesResponse,
+  unregisteredSchemaId,
+} from '../../core/api/schedules.ts'
+import { type SchedulesState } from '../../core/health.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { decodeEntry, type Sender } from '../../core/schedule/entry.ts'
 import { OccurrenceQuotas } from '../../core/schedule/occurrence-quotas.ts'
-import { validateScheduleChange, decideScheduleChange } from '../../core/schedule/schedule-change.ts'
-import { AcceptedWallClock, ScheduleClock, dueUpTo, type ClockReading } from '../../core/schedule/schedule-clock.ts'
+import {
+  validateScheduleChange,
+  decideScheduleChange,
+} from '../../core/schedule/schedule-change.ts'
+import {
+  AcceptedWallClock,
+  ScheduleClock,
+  dueUpTo,
+  type ClockReading,
+} from '../../core/schedule/schedule-clock.ts'
 import { problemOf } from '../../core/schedule/schedule-state.ts'
 import { type Lane, Schedule } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
@@ -59,7 +73,6 @@ interface LedSchedule {
   readonly problem: string | undefined
 }
 
-
 interface DryRunState {
   readonly deps: ScheduleDeps
   readonly schemaIds: SchemaIds
@@ -67,7 +80,6 @@ interface DryRunState {
   /** Undefined if `__scheduled` does not exist. */
   readonly index: (NameIndex & { readonly schedule: Schedule }) | undefined
 }
-
 
 export class ScheduledRecordManager {
   readonly #deps: ScheduleDeps

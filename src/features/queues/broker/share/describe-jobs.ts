@@ -3,7 +3,13 @@
  * partition leaders. Schedules and unique jobs use it to find out whether a job has finished.
  */
 import { type Outcome, reject } from '../../../../protocol/core/api/error-code.ts'
-import { type DescribeJobsRequest, type DescribeJobsResponse, listedByLeaders, type StoredJobState, successorsMax } from '../../core/api/jobs.ts'
+import {
+  type DescribeJobsRequest,
+  type DescribeJobsResponse,
+  listedByLeaders,
+  type StoredJobState,
+  successorsMax,
+} from '../../core/api/jobs.ts'
 import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
 import { verifyCounts, verifyList } from './counts/verify-jobs.ts'
@@ -15,8 +21,6 @@ import { isCoordinatorAbsent } from '../../../../log/broker/handlers/find-coordi
 import { present } from '../../../../base/assert.ts'
 import { shareStateTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type JobLocation } from '../../core/schedule/repeating.ts'
-
-
 
 export async function describeJobs(
   deps: BrokerDeps,

@@ -13,7 +13,7 @@ import {
 } from '../../core/api/share-groups.ts'
 import { type GroupConfig } from '../../../../config/settings/group-settings.ts'
 import { releaseBackoffMs } from '../../core/share-config.ts'
-import { type OrderedShare } from '../../core/health/queue-health.ts'
+import { type OrderedShare } from '../../core/health.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
 import { type Acquisition, type FetchBudget } from '../../core/partition/acquisition.ts'
 import { KeyLocks } from '../../core/partition/key-locks.ts'
@@ -68,10 +68,8 @@ export const readRetryMs = 50
 /** Discarding single records far ahead splits ranges, and every save writes all of them. */
 const discardRangeCountMax = 150_000
 
-
 /** The queues that have levels, keyed by an image's topic names. */
 const cache = new WeakMap<object, ReadonlySet<string>>()
-
 
 export class LeaderSharePartition {
   /** Notified when more records may be available, and when the claim ends. */

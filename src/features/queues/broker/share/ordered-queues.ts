@@ -5,17 +5,20 @@ import {
   type GroupConfig,
   groupResourcePrefix,
 } from '../../../../config/settings/group-settings.ts'
-import { queueLimitsOf } from '../../core/settings/queue-limits.ts'
+import { queueLimitsOf } from '../../core/settings/queue-settings.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
 import { type ShareBacklogs } from './share-backlogs.ts'
-import { type CreatePartitionsRequest, type CreatePartitionsResponse } from '../../../../protocol/core/api/cluster-admin.ts'
+import {
+  type CreatePartitionsRequest,
+  type CreatePartitionsResponse,
+} from '../../../../protocol/core/api/cluster-admin.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
 import { type PartitionId } from '../../../../log/partitions/core/fetch-session.ts'
 import { fetchOffsetBounds } from '../../../../log/broker/group-positions.ts'
 import { forward } from '../../../../log/broker/handlers/forward.ts'
-import { fetchScheduledCounts } from './counts/share-positions.ts'
+import { fetchScheduledCounts } from './counts/share-metrics.ts'
 
 export interface OrderDeps extends BrokerDeps {
   readonly backlogs: ShareBacklogs
@@ -28,12 +31,10 @@ export interface OrderedReader {
   readonly hasStarted: boolean
 }
 
-
 interface OrderRisk {
   readonly message: string
   readonly isRejected: boolean
 }
-
 
 export async function orderedReadersOf(
   { metadata, nodeConfig, backlogs }: OrderDeps,

@@ -23,7 +23,7 @@ import {
   acceptLingerMs,
 } from '../../core/api/share-groups.ts'
 import { type GroupConfig } from '../../../../config/settings/group-settings.ts'
-import { type OrderedShare } from '../../core/health/queue-health.ts'
+import { type OrderedShare } from '../../core/health.ts'
 import { type Acquisition, type FetchBudget, hasBudget } from '../../core/partition/acquisition.ts'
 import { type Holder } from '../../core/partition/open-ranges.ts'
 import { type Metric, metric } from '../../../../ports/telemetry.ts'

@@ -12,7 +12,13 @@ import { Semaphore } from '../../../../runtime/semaphore.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
 import { readRecords, type ReadShare } from './read-records.ts'
 import { MalformedBytesError } from '../../../../base/bytes.ts'
-import { baseOffset, batchBytes, isControl, lastOffset, recordCount } from '../../../../protocol/core/record/batch-header.ts'
+import {
+  baseOffset,
+  batchBytes,
+  isControl,
+  lastOffset,
+  recordCount,
+} from '../../../../protocol/core/record/batch-header.ts'
 import { collectKeys, type ReadKeys } from '../../core/partition/key-order.ts'
 import { type Compressor, openBatch } from '../../../../ports/compressor.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
@@ -42,7 +48,6 @@ type ReadResult = { readonly error?: ItemError } | undefined
 /** The most reads of records, and of keys, per partition and request. Records to redeliver may lie far apart. */
 const readCountMax = 16
 
-
 /**
  * The most records whose keys one read indexes. The lookahead can be exceeded by this many. The share of blocked records
  * grows with the number read, and each blocked record splits a range.
@@ -51,7 +56,6 @@ const keyReadCountMax = 512
 const keyReadBytesMax = 1_048_576
 /** No further batch is opened once this many bytes are decompressed. */
 const inflatedBytesMax = 16 * 1_048_576
-
 
 export class ShareReader {
   isReading = false

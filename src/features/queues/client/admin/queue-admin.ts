@@ -8,7 +8,7 @@ import { offset, partitionIndex, topicId as topicIdOf } from '../../../../base/i
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type JobRange } from '../../core/api/jobs.ts'
 import { scheduleIdOf } from '../../core/api/scheduled.ts'
-import { type QueueLimits } from '../../core/settings/queue-limits.ts'
+import { type QueueLimits } from '../../core/settings/queue-settings.ts'
 import { defaultRetryTopic } from '../../../../cluster/ownership/core/names.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { checkDeadline, type Deadline, deadlineOf } from '../../../../client/cluster/deadline.ts'
@@ -21,7 +21,7 @@ import { type NamedTopic, nameOf } from '../../../../client/topic-handle.ts'
 import { purgeByReset } from './alter-share-offsets.ts'
 import { discardJobs } from './discard-jobs.ts'
 import { type GroupDetail } from '../../../../client/admin/group-admin.ts'
-import { JobAdmin } from './job-admin.ts'
+import { JobAdmin } from './jobs/job-admin.ts'
 import {
   type CancelJobOptions,
   type CancelledJob,
@@ -33,7 +33,7 @@ import {
   type JobCounts,
   type RetriedJob,
   type RetryJobOptions,
-} from './job-types.ts'
+} from './jobs/job-types.ts'
 import {
   changeLimits,
   configsOf,
@@ -101,7 +101,6 @@ const optionNames = ['group', 'retryTopic', 'scheduled', 'keepFinished', 'dryRun
 /** Interval at which a purge checks whether a delivery in flight, which cannot be cancelled, has ended. */
 const deliveryPollMs = 100
 
-
 interface PurgeSnapshot {
   /** The ID of the queue's topic, which distinguishes it from a later one with the same name. */
   readonly topicId: string
@@ -112,7 +111,6 @@ interface PurgeSnapshot {
 }
 
 const pattern = /^([\w-]+)\/(\d{1,15}(?:,\d{1,15})*)\/(\d{1,15}(?:,\d{1,15})*)?$/
-
 
 /**
  * Manages job queues. Available as `client.admin.queues`. Every call accepts `signal` and a per-request `timeoutMs`.

@@ -1,7 +1,12 @@
 /** Reads and changes the limits of a queue, which are configs of its share group. */
 import { commandLine } from '../../../../base/command-line.ts'
 import { type ConfigResource } from '../../../../protocol/core/api/cluster-admin.ts'
-import { type QueueLimits, queueLimitSettings, queueLimitsOf, type queueDefinitionKey } from '../../core/settings/queue-limits.ts'
+import {
+  type QueueLimits,
+  queueLimitSettings,
+  queueLimitsOf,
+  type queueDefinitionKey,
+} from '../../core/settings/queue-settings.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'

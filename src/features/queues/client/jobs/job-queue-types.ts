@@ -3,7 +3,7 @@ import { type AttemptInfo } from '../../../../client/handler/options.ts'
 import { type Transaction } from '../../../../client/producer/transaction.ts'
 import { type CallOptions } from '../../../../client/records.ts'
 import { type StandardSchema } from '../../../../client/validated-json.ts'
-import { type JobInfo, type RetryJobOptions } from '../admin/job-types.ts'
+import { type JobInfo, type RetryJobOptions } from '../admin/jobs/job-types.ts'
 import { type ScheduleInput } from '../schedules/schedule-admin.ts'
 import {
   type QueueOptions,

@@ -10,15 +10,36 @@ import { rejectOption } from '../../../../client/handler/options.ts'
 import { checkIsObject, checkNames, checkSelector } from '../../../../client/option-checks.ts'
 import { type Producer } from '../../../../client/producer/producer.ts'
 import { type TransactionWriter } from '../../../../client/producer/transaction.ts'
-import { type CallOptions, type ProducerRecord, type SendResult } from '../../../../client/records.ts'
+import {
+  type CallOptions,
+  type ProducerRecord,
+  type SendResult,
+} from '../../../../client/records.ts'
 import { type TopicHandle } from '../../../../client/topic-handle.ts'
-import { type CancelledJob, type JobCountOptions, type JobCounts, type JobListOptions, type JobOptions, type JobState, type RetriedJob } from '../admin/job-types.ts'
+import {
+  type CancelledJob,
+  type JobCountOptions,
+  type JobCounts,
+  type JobListOptions,
+  type JobOptions,
+  type JobState,
+  type RetriedJob,
+} from '../admin/jobs/job-types.ts'
 import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin.ts'
 import { type QueueOptions, type ResultContext } from '../worker/queue-options.ts'
 import { workerVersion } from '../worker/newer-jobs.ts'
 import { allowsLinger, type Queue } from '../worker/queue.ts'
 import { JobCodec } from './job-codec.ts'
-import { type AddJobOptions, type JobDetails, type JobQueueOptions, type JobSchedule, type JobWorker, type RetryOptions, type RunningJob, type WorkOptions } from './job-queue-types.ts'
+import {
+  type AddJobOptions,
+  type JobDetails,
+  type JobQueueOptions,
+  type JobSchedule,
+  type JobWorker,
+  type RetryOptions,
+  type RunningJob,
+  type WorkOptions,
+} from './job-queue-types.ts'
 import { type DeclaredQueue, type QueueDeclarer } from './queue-declarer.ts'
 import { runOptionsOf } from './queue-definition.ts'
 
@@ -51,7 +72,6 @@ const workHints = Object.fromEntries(
 const addConcurrency = 1000
 const lookupConcurrency = 8
 
-
 interface JobCalls<R> {
   readonly get: (
     id: string,
@@ -61,7 +81,6 @@ interface JobCalls<R> {
   readonly cancel: (id: string, options?: CallOptions) => Promise<CancelledJob>
   readonly retry: (id: string, options?: RetryOptions) => Promise<RetriedJob>
 }
-
 
 /**
  * A job queue with values of type `T` and results of type `R`, both stored as JSON. Each job runs at least once, on one

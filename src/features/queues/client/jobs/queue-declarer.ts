@@ -2,7 +2,7 @@
  * Creates or checks what a job queue needs: its topics, its share group and its limits. Every step can be repeated. The
  * definition is stored last, in one request with the limits, so a process that finds it changes no config.
  */
-import { queueLimitsOf, queueDefinitionKey } from '../../core/settings/queue-limits.ts'
+import { queueLimitsOf, queueDefinitionKey } from '../../core/settings/queue-settings.ts'
 import {
   deadJobsTopic,
   deadLetterTopicConfigs,

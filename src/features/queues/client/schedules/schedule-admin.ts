@@ -7,7 +7,16 @@ import { partitionIndex, type NodeId } from '../../../../base/id.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { nameProblem } from '../../core/api/scheduled.ts'
-import { timingIn, timingNames, timingProblem, type ChangeScheduleRequest, type ChangeScheduleResponse, type ScheduleDescription, unregisteredSchemaId, type ScheduleDefinition } from '../../core/api/schedules.ts'
+import {
+  timingIn,
+  timingNames,
+  timingProblem,
+  type ChangeScheduleRequest,
+  type ChangeScheduleResponse,
+  type ScheduleDescription,
+  unregisteredSchemaId,
+  type ScheduleDefinition,
+} from '../../core/api/schedules.ts'
 import { partitionOfName } from '../../core/schedule/scheduled-partition.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { remainingMs, type Deadline } from '../../../../client/cluster/deadline.ts'
@@ -16,15 +25,31 @@ import { requestLeaders, retryUntilDone } from '../../../../client/cluster/reque
 import { awaitTopic } from '../../../../client/cluster/topic-lookup.ts'
 import { SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
 import { checkIsObject, checkNames, checkSelector } from '../../../../client/option-checks.ts'
-import { type CallOptions, type HeadersInput, type NotInferred, type ProducerRecord } from '../../../../client/records.ts'
+import {
+  type CallOptions,
+  type HeadersInput,
+  type NotInferred,
+  type ProducerRecord,
+} from '../../../../client/records.ts'
 import { allowsNewGroup, requireShareGroup } from '../admin/require-share-group.ts'
-import { handleOf, nameOf, type NamedTopic, type TopicHandle } from '../../../../client/topic-handle.ts'
+import {
+  handleOf,
+  nameOf,
+  type NamedTopic,
+  type TopicHandle,
+} from '../../../../client/topic-handle.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
-import { timeZoneAmbiguity, cronAmbiguity } from '../../core/schedule/timing.ts'
+import { cronAmbiguity } from '../../core/schedule/cron-dialects.ts'
+import { timeZoneAmbiguity } from '../../core/schedule/time-zones.ts'
 import { type Serde } from '../../../../base/serde.ts'
 import { subjectOf } from '../../../../protocol/core/record/schema-id.ts'
 import { encodeRecord, withOrderedKey } from '../../../../client/producer/encode-record.ts'
-import { bindingOf, boundSerde, noId, type SchemaBinding } from '../../../../client/schema-binding.ts'
+import {
+  bindingOf,
+  boundSerde,
+  noId,
+  type SchemaBinding,
+} from '../../../../client/schema-binding.ts'
 
 /** When a schedule produces a record, and which. Exactly one of `cron` and `everyMs` is required. */
 export interface ScheduleInput<K, V> {
@@ -159,7 +184,6 @@ const hints = {
   overlap: 'use skipIfUnfinishedIn',
 }
 
-
 type Side = 'key' | 'value'
 
 interface Lookup {
@@ -168,7 +192,6 @@ interface Lookup {
   /** A dry run registers no schema. */
   readonly validateOnly: boolean
 }
-
 
 /**
  * Manages schedules (repeating jobs). Available as `client.admin.schedules`. Every call but `runNow` is idempotent, accepts `signal`

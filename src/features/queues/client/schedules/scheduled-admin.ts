@@ -23,7 +23,12 @@ import { throwItemError } from '../../../../client/cluster/lost-response.ts'
 import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
 import { requestLeaders, retryUntilDone } from '../../../../client/cluster/request-leaders.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
-import { errorOfRejection, SluiceError, sluiceErrorOf, isCancelledOrClosed } from '../../../../client/errors.ts'
+import {
+  errorOfRejection,
+  SluiceError,
+  sluiceErrorOf,
+  isCancelledOrClosed,
+} from '../../../../client/errors.ts'
 import { checkFields, checkSelector } from '../../../../client/option-checks.ts'
 import { type CallOptions } from '../../../../client/records.ts'
 import { nameOf, type NamedTopic } from '../../../../client/topic-handle.ts'
@@ -100,10 +105,8 @@ interface PartitionSelection {
 const attemptMs = 5000
 const listedCountDefault = 100
 
-
 /** A group's description must not wait long for a partition of `__scheduled` that has no leader. */
 const timeoutMsMax = 3000
-
 
 /**
  * Manages scheduled records. Available as `client.admin.scheduled`. Every call accepts `signal` and `timeoutMs`, and

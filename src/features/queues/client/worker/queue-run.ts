@@ -85,13 +85,11 @@ const abortedMsMax = 2000
 /** Time limit for the final acknowledgements. */
 const flushMs = 10_000
 
-
 /** The jobs from index `head` on are waiting. */
 interface Level<K, V> {
   jobs: readonly Job<K, V>[]
   head: number
 }
-
 
 export class QueueRun<K, V> {
   readonly #deps: QueueRunDeps<K, V>

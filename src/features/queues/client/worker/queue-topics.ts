@@ -36,7 +36,6 @@ interface QueueSpec<K, V> extends SharedTopic<K, V> {
 /** Time limit for creating the retry topic while a failed job waits for it. */
 const creationMsMax = 10_000
 
-
 interface QueueStart {
   readonly group: string
   readonly topic: TopicDescription
@@ -45,7 +44,6 @@ interface QueueStart {
 }
 
 const requestMsMax = 10_000
-
 
 export class QueueTopics<K, V> {
   readonly retryTopic: string

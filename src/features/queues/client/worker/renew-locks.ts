@@ -1,6 +1,6 @@
 /** Renews the locks of a worker whose event loop is blocked. It runs in the lock keeper's thread, on a separate client. */
 import { offset } from '../../../../base/id.ts'
-import { type LockHolder } from '../../ports/lock-keeper.ts'
+import { type LockHolder } from '../../ports.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
 

@@ -4,7 +4,12 @@
  * Acknowledgements that accumulate while a request is in flight go with the next one.
  */
 import { type NodeId, partitionKey } from '../../../../base/id.ts'
-import { isRetriable, type ItemError, type Outcome, reject } from '../../../../protocol/core/api/error-code.ts'
+import {
+  isRetriable,
+  type ItemError,
+  type Outcome,
+  reject,
+} from '../../../../protocol/core/api/error-code.ts'
 import { packAccepts, unpackAcquired } from '../../core/api/packed-shares.ts'
 import {
   type Acknowledgement,
@@ -15,7 +20,7 @@ import {
 } from '../../core/api/share-groups.ts'
 import { type Timer } from '../../../../ports/clock.ts'
 import { TransportFault } from '../../../../ports/fault.ts'
-import { type LockHolder } from '../../ports/lock-keeper.ts'
+import { type LockHolder } from '../../ports.ts'
 import { Notifier } from '../../../../runtime/notifier.ts'
 import { Lifecycle } from '../../../../runtime/lifecycle.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
@@ -75,17 +80,13 @@ const reportBytesMax = 262_144
  */
 const headStartMs = 100
 
-
 /** A leader that takes longer than this to respond no longer holds up the other levels. */
 const turnMsMax = 400
-
-
 
 interface Source {
   readonly topic: { readonly name: string }
   readonly partition: number
 }
-
 
 export class ShareFetcher<K, V> {
   /** Notified when a request has ended. */

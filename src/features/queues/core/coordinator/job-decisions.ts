@@ -16,7 +16,17 @@ import { decodeShare, initialShare, type SavedShare } from '../partition/saved-s
 import { isInBackoff, rangesWithin, withoutStatuses } from './evicted-backoffs.ts'
 import { decodeJobBackup } from './job-backup.ts'
 import { JobReader, type JobSource } from './job-reader.ts'
-import { type JobPosition, type JobRecord, type JobStatus, type JobWindow, noBytes, emptyStatus, statusRetentionMs, type StatusRecord, type JobSpan } from './job-records.ts'
+import {
+  type JobPosition,
+  type JobRecord,
+  type JobStatus,
+  type JobWindow,
+  noBytes,
+  emptyStatus,
+  statusRetentionMs,
+  type StatusRecord,
+  type JobSpan,
+} from './job-records.ts'
 import {
   type GroupJobs,
   isPinned,
@@ -42,7 +52,6 @@ const evictionTargetRatio = 0.9
 /** The most statuses that one decision deletes. */
 const deletionsPerRoundMax = 20_000
 
-
 /** Every change of a window writes all its ranges. The jobs of earlier ranges become unknown. */
 const rangesMax = 1000
 
@@ -52,7 +61,6 @@ interface Purge {
   /** The purge covers the offsets below this one. */
   readonly end: number
 }
-
 
 /** Collects the records of one decision. Later changes in it see the earlier ones. */
 class JobDraft {

@@ -9,7 +9,13 @@
  */
 import { type Moment, timestampOf } from '../../../../base/ages.ts'
 import { type TopicId, partitionKey, type NodeId } from '../../../../base/id.ts'
-import { type SaveShareStateRequest, type SaveShareStateResponse, type ShareLimits, priorityLevelsMax, type SharePriority } from '../api/share-groups.ts'
+import {
+  type SaveShareStateRequest,
+  type SaveShareStateResponse,
+  type ShareLimits,
+  priorityLevelsMax,
+  type SharePriority,
+} from '../api/share-groups.ts'
 import { sizeOf } from '../partition/open-ranges.ts'
 import { decodeShare } from '../partition/saved-share.ts'
 import { type Decision } from '../../../../log/state-machine/core/state-machine.ts'
@@ -48,7 +54,6 @@ const unknownTopicMs = 10_000
 /** A new coordinator trusts wall clocks to agree within this time. */
 const clockSkewMs = 60_000
 
-
 interface Waiter {
   readonly brokerId: NodeId
   readonly wantedCount: number
@@ -59,7 +64,6 @@ interface Waiter {
 /** A leader repeats an unmet request every second. One that has stopped loses its turn after this long. */
 const waiterTtlMs = 2500
 const noPriority: SharePriority = { level: 0, weight: 1 }
-
 
 export class PermitDispenser {
   readonly #usages = new WeakMap<Uint8Array, Usage>()

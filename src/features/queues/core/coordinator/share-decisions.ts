@@ -15,7 +15,11 @@ import {
   type ShareGroupHeartbeatRequest,
   type ShareGroupHeartbeatResponse,
 } from '../api/share-groups.ts'
-import { decided, type KeyedRecord, type RecordCodec } from '../../../../log/state-machine/core/state-machine.ts'
+import {
+  decided,
+  type KeyedRecord,
+  type RecordCodec,
+} from '../../../../log/state-machine/core/state-machine.ts'
 import {
   type Caller,
   unknownMember,
@@ -33,23 +37,6 @@ import { PersistentMap } from '../../../../base/persistent-map.ts'
 import { decodeRecord, encodeRecord } from '../../../../protocol/kafka/core/records.ts'
 import { shareGroupRecords as schemas } from '../kafka/share-group-records.ts'
 import { type Group } from '../../../../log/coordinators/core/group/group-state-machine.ts'
-
-export const shareRules: FeatureRules<ShareGroup, ShareMember, ShareRecord> = {
-  type: 'share',
-  ...shareRecordCodec,
-  create: newShareGroup,
-  replay: replayShare,
-  // A share group is never converted to another type, and it is deleted only when empty.
-  tombstones: ({ id }) => [{ type: 'share-group', groupId: id }],
-  usedBy: 'queue workers',
-  sessionTimeoutMs: (config) => config['share.session.timeout.ms'],
-  removeMember: shareMemberRemovalRecords,
-  stateOf: ({ members }) => (members.size === 0 ? 'Empty' : 'Stable'),
-  describe: describeShareGroup,
-  labelVerb: 'reads',
-  labelsOf: ({ topicNames }) => new Map(topicNames.map((topic) => [topic, topic])),
-}
-
 
 interface ShareMemberMetadata {
   readonly rackId?: string | undefined
@@ -120,6 +107,22 @@ const shareRecordCodec: RecordCodec<ShareRecord> = {
     const metadata = { rackId: rackId ?? undefined, clientId, host, topicNames }
     return { type: 'share-member', ...record.key, value: metadata }
   },
+}
+
+export const shareRules: FeatureRules<ShareGroup, ShareMember, ShareRecord> = {
+  type: 'share',
+  ...shareRecordCodec,
+  create: newShareGroup,
+  replay: replayShare,
+  // A share group is never converted to another type, and it is deleted only when empty.
+  tombstones: ({ id }) => [{ type: 'share-group', groupId: id }],
+  usedBy: 'queue workers',
+  sessionTimeoutMs: (config) => config['share.session.timeout.ms'],
+  removeMember: shareMemberRemovalRecords,
+  stateOf: ({ members }) => (members.size === 0 ? 'Empty' : 'Stable'),
+  describe: describeShareGroup,
+  labelVerb: 'reads',
+  labelsOf: ({ topicNames }) => new Map(topicNames.map((topic) => [topic, topic])),
 }
 
 /** Handles ShareGroupHeartbeat. The first heartbeat creates the group. */
@@ -263,4 +266,3 @@ function replayShare(group: ShareGroup, record: ShareRecord): ShareGroup | undef
   const { members } = group
   return { ...group, members: value ? members.set(id, { id, ...value }) : members.delete(id) }
 }
-

@@ -102,7 +102,6 @@ interface ShareResponse<P> extends ErrorFields {
   readonly nodeEndpoints: readonly NodeEndpoint[]
 }
 
-
 interface ShareTopicPartition {
   readonly topicId: string
   readonly partitionIndex: number
@@ -141,7 +140,6 @@ const sessionLimitReached = {
   errorCode: 133,
   errorMessage: `A connection can have at most ${sessionCountMax} share sessions with ${partitionCountMax} partitions in total.`,
 }
-
 
 /**
  * Plans a request of either API. Without `limits` it is a ShareAcknowledge, which does not change the session's

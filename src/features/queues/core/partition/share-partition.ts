@@ -21,7 +21,15 @@ import {
   releaseWaitMsMax,
 } from '../api/share-groups.ts'
 import { type Availability, type AvailabilityRules, unorderedAvailability } from './availability.ts'
-import { type Holder, type InFlightRange, isHeldBy, OpenRanges, sizeOf, type Span, undeliveredRange } from './open-ranges.ts'
+import {
+  type Holder,
+  type InFlightRange,
+  isHeldBy,
+  OpenRanges,
+  sizeOf,
+  type Span,
+  undeliveredRange,
+} from './open-ranges.ts'
 import { OrderedAvailability, type OrderSettings } from './ordered-availability.ts'
 import { type Phase, type SavedShare, type SavedRange } from './saved-share.ts'
 
@@ -46,14 +54,12 @@ export interface ArchivedRange extends AcquiredRange {
 /** Records that were returned with a delay take no record lock, but each range of them enlarges every save. */
 const unlockedRangeCountMax = 10_000
 
-
 interface RestoreContext {
   readonly nowMs: number
   readonly wallMs: number
   /** If set, the records that Kafka's share consumers held stay locked for this long. */
   readonly consumerLockMs?: number | undefined
 }
-
 
 export class SharePartition {
   readonly #open = new OpenRanges((range) => {

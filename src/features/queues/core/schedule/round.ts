@@ -15,7 +15,18 @@ import { assert } from '../../../../base/assert.ts'
 import { offset, type Offset, partitionKey } from '../../../../base/id.ts'
 import { type ItemError, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
-import { decodeEntry, encodeEntry, hasSharedLane, isInDoubt, markInDoubt, type Entry, type Receipt, type Sender, scopeOf, deadOccurrencePrefix } from './entry.ts'
+import {
+  decodeEntry,
+  encodeEntry,
+  hasSharedLane,
+  isInDoubt,
+  markInDoubt,
+  type Entry,
+  type Receipt,
+  type Sender,
+  scopeOf,
+  deadOccurrencePrefix,
+} from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './occurrence-headers.ts'
 import { hasWindow, receiptOf, topicRetentionMsOf } from './receipts.ts'
@@ -63,12 +74,10 @@ interface ScheduleWarning {
   readonly fields: { readonly topic: string } & Readonly<Record<string, string | number>>
 }
 
-
 type OccurrenceOutcome =
   | { readonly outcome: 'delivered'; readonly offset: Offset | undefined }
   | { readonly outcome: 'dead'; readonly reason: string }
   | { readonly outcome: 'cancelled' | 'retried' }
-
 
 export class Round {
   /** The round's records, except those of added entries. */

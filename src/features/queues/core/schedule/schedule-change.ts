@@ -36,7 +36,9 @@ import { type Round, type StoredEntry } from './round.ts'
 import { jumpConfirmMs } from './schedule-clock.ts'
 import { describeSchedule } from './schedule-state.ts'
 import { summaryOf } from './schedule-summary.ts'
-import { occurrenceAfter, shownTimeZone, timeZoneProblem, cronDialectProblem } from './timing.ts'
+import { occurrenceAfter } from './timing.ts'
+import { cronDialectProblem } from './cron-dialects.ts'
+import { shownTimeZone, timeZoneProblem } from './time-zones.ts'
 
 /** Returns the rejection of a request that is invalid whatever the partition stores. */
 export function validateScheduleChange(

@@ -12,7 +12,8 @@ import { type EntryValidator } from './entry-validator.ts'
 import { dueAtOf, isEnded, type Repeat } from './repeat.ts'
 import { repeatOf } from './repeating.ts'
 import { type ScheduleSummary } from './schedule-summary.ts'
-import { occurrenceAfter, shownTimeZone } from './timing.ts'
+import { occurrenceAfter } from './timing.ts'
+import { shownTimeZone } from './time-zones.ts'
 
 /** A shorter wait for the owner's quota is the normal way to spread out occurrences that coincide. */
 const throttledMsMax = 60_000

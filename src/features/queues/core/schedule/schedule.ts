@@ -22,7 +22,14 @@ import {
   type SharedKind,
   type Target,
 } from './entry.ts'
-import { entryKey, keyTypes, scheduleCodec, allocateFromSlab, type ScheduleRecord, type DeliveryBatch } from './records.ts'
+import {
+  entryKey,
+  keyTypes,
+  scheduleCodec,
+  allocateFromSlab,
+  type ScheduleRecord,
+  type DeliveryBatch,
+} from './records.ts'
 import { summaryOf, type ScheduleSummary } from './schedule-summary.ts'
 import { hasShare } from '../../../../base/fair-share.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
@@ -60,8 +67,6 @@ export interface HeldBatch {
   readonly from: Offset
   readonly to: Offset
 }
-
-
 
 /** Accumulates the changes of one write to the index. */
 export class RowDraft {

@@ -1,14 +1,11 @@
 /**
  * Computes the occurrences of a schedule. This is the only user of `croner`, and uses it as a pure function: it passes
  * every time in and starts no timer. Results depend on this process's time zone data, so callers store them.
- *
- * A new schedule may not have an ambiguous time zone abbreviation, or a cron expression that another scheduler reads
- * differently. A stored schedule keeps the meaning that `Intl` and croner give it.
  */
 import { Cron } from 'croner'
 import { reject, type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { type Timing } from './repeat.ts'
-import { RecentMap } from '../../../../base/recent-map.ts'
+import { canonicalTimeZone } from './time-zones.ts'
 
 /** A parsed expression takes about 80 kB. */
 const cachedCountMax = 64
@@ -20,20 +17,6 @@ interface ParsedCron {
   /** Only for fixed times of day in a zone other than UTC: the expression on local times, and the zone's UTC offsets. */
   readonly local?: { readonly cron: Cron; readonly offsets: Intl.DateTimeFormat }
 }
-
-
-/** Abbreviations that `Intl` resolves to an unexpected zone, such as Bangladesh for `BST`. */
-const misreadPattern = /^(ACT|ART|AST|BST|ECT|NST|SST)$/i
-/** Abbreviations that name several zones, or to which `Intl` gives no daylight-saving time. */
-const ambiguousPattern = /^(AET|CST|EST|IST|MST|PST)$/i
-
-const advice = 'use an IANA name, such as Europe/Berlin, or an ISO 8601 offset, such as +05:30'
-
-/** Creating a formatter takes about 0.1 ms, and a listing has thousands of schedules. */
-const resolved = new RecentMap<string, string>(1000)
-
-
-
 
 /** Returns the first occurrence after `afterMs`, or a rejection that names the invalid option. */
 export function occurrenceAfter(timing: Timing, afterMs: number): Outcome<number> {
@@ -114,97 +97,4 @@ function parsedCron(expression: string, timezone: string): ParsedCron {
   if (timeOfDay === '' || /[*/?]/.test(timeOfDay)) return { cron }
   const format = { timeZone: timezone, timeZoneName: 'longOffset' } as const
   return { cron, local: { cron: inUtc(), offsets: new Intl.DateTimeFormat('en-US', format) } }
-}
-
-/** Returns the name that `Intl` has for a time zone, or undefined if it does not know the zone. */
-function canonicalTimeZone(timeZone: string): string | undefined {
-  if (timeZone === 'UTC') return timeZone
-  try {
-    const name =
-      resolved.get(timeZone) ??
-      new Intl.DateTimeFormat('en-US', { timeZone }).resolvedOptions().timeZone
-    resolved.set(timeZone, name)
-    return name
-  } catch (cause) {
-    if (cause instanceof RangeError) return undefined
-    throw cause
-  }
-}
-
-/** Returns a name that a new schedule accepts, with the meaning that this one has in a stored schedule. */
-export function shownTimeZone(timeZone: string): string {
-  const name = canonicalTimeZone(timeZone) ?? timeZone
-  // Otherwise the user's name is kept, because `Intl` prefers old ones, such as Asia/Calcutta.
-  const isCaseOnly = name.toLowerCase() === timeZone.toLowerCase()
-  return isCaseOnly || misreadPattern.test(timeZone) ? name : timeZone
-}
-
-/** Returns why the broker rejects this time zone in a new schedule. */
-export function timeZoneProblem(timeZone: string): string | undefined {
-  if (misreadPattern.test(timeZone)) return abbreviationProblem(timeZone)
-  const name = canonicalTimeZone(timeZone)
-  // Only ICU has the SystemV zones, with the daylight-saving dates of the 1970s.
-  if (name !== undefined && !name.startsWith('SystemV/')) return undefined
-  return `timeZone ${JSON.stringify(timeZone)} is unknown: ${advice}`
-}
-
-/** Returns why the SDK rejects an abbreviation that the broker would accept. */
-export function timeZoneAmbiguity(timeZone: string): string | undefined {
-  return ambiguousPattern.test(timeZone) ? abbreviationProblem(timeZone) : undefined
-}
-
-function abbreviationProblem(timeZone: string): string {
-  return `timeZone ${JSON.stringify(timeZone)} is an abbreviation, which systems read differently: ${advice}`
-}
-
-/**
- * Returns why the broker rejects this expression in a new schedule. One that passes may still have a syntax error:
- * croner itself rejects all other foreign syntax.
- */
-export function cronDialectProblem(expression: string): string | undefined {
-  const fields = fieldsOf(expression)
-  // `0 12 * * ? *` is daily in Amazon EventBridge, and would be hourly here.
-  if (fields.length !== 6 || (fields[2] !== '?' && fields[4] !== '?')) return undefined
-  return `cron ${JSON.stringify(expression)} is ambiguous, because the sixth field is a year in Amazon EventBridge, but six fields start with seconds here: remove the year, or replace ? with *`
-}
-
-/** Returns why the SDK rejects a valid expression. */
-export function cronAmbiguity(expression: string): string | undefined {
-  const fields = fieldsOf(expression)
-  if (fields.length !== 5 && fields.length !== 6) return undefined
-  const reason = questionMark(fields) ?? quartzWeekday(fields) ?? dayAndWeekday(fields)
-  if (reason === undefined) return undefined
-  return (
-    cronDialectProblem(expression) ??
-    `cron ${JSON.stringify(expression)} is ambiguous, because ${reason}`
-  )
-}
-
-function fieldsOf(expression: string): readonly string[] {
-  return expression.trim().split(/\s+/)
-}
-
-/** A `?` has one meaning only as the whole day or weekday. */
-function questionMark(fields: readonly string[]): string | undefined {
-  const isMisplaced = (field: string, at: number): boolean =>
-    field.includes('?') && (field !== '?' || ![1, 3].includes(fields.length - at))
-  return fields.some(isMisplaced)
-    ? 'some schedulers replace ? with their start time: write * or a number'
-    : undefined
-}
-
-/** Quartz and Spring both write six fields with `?`. A number after `#` or `/` is not a weekday. */
-function quartzWeekday(fields: readonly string[]): string | undefined {
-  return fields.length === 6 && fields[3] === '?' && /(?<![#/\d])\d/.test(fields[5] ?? '')
-    ? 'weekday 1 is Sunday in Quartz and Monday here: name the weekday, such as MON'
-    : undefined
-}
-
-/** Vixie cron requires both fields to match if either starts with `*`. POSIX and croner require one of them. */
-function dayAndWeekday(fields: readonly string[]): string | undefined {
-  const [day = '', , weekday = ''] = fields.slice(-3)
-  const isRestricted = (field: string): boolean => field !== '*' && field !== '?'
-  if (!isRestricted(day) || !isRestricted(weekday) || weekday.startsWith('+')) return undefined
-  if (!day.includes('*') && !weekday.includes('*')) return undefined
-  return 'schedulers combine such a day and weekday differently: put + before the weekday if both must match, or replace * with a range if either may'
 }

@@ -6,7 +6,7 @@
  */
 import { utf8 } from '../../../../base/bytes.ts'
 import { crc32c } from '../../../../base/crc32c.ts'
-import { type Apis } from '../../../../protocol/core/api/apis.ts'
+import type { Apis } from '../../../../protocol/core/api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import {
   type CompatibilityLevel,

@@ -16,10 +16,8 @@ import { type SchemaForms } from '../format.ts'
 type Subject = string | undefined
 type SkipReason = Extract<RegistryRecord, { type: 'left-out' }>['why']
 
-
 /** Returns the canonical forms of a schema, if they have been computed. */
 export type FormsOf = (schema: SchemaText) => SchemaForms | undefined
-
 
 export class Registry implements StateMachine<RegistryRecord> {
   /** Derived from the versions. It changes no result. */

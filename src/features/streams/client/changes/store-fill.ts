@@ -13,7 +13,12 @@ import { type InputOffset } from '../../core/topology/offset-metadata.ts'
 import { type BytesRecord, noHeaders } from '../../core/topology/record.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { Task } from '../../core/topology/task.ts'
-import { type TopicTime, topicTimes, type CommittedTimes, isTimeEntry } from '../../core/topology/time/topic-time.ts'
+import {
+  type TopicTime,
+  topicTimes,
+  type CommittedTimes,
+  isTimeEntry,
+} from '../../core/topology/time/topic-time.ts'
 import { TimePlan } from '../../core/topology/time/time-plan.ts'
 import { cancelled } from '../../../../client/cluster/deadline.ts'
 import { causeChainOf } from '../../../../client/handler/error-classification.ts'

@@ -18,9 +18,7 @@ import { TopicOwnership } from '../../../../cluster/ownership/core/topic-ownersh
 import { type ListOptions } from '../../../../client/cluster/request-all-brokers.ts'
 import { type StreamsClient } from '../streams-options.ts'
 
-
 const describeTimeoutMs = 30_000
-
 
 /** Lists the streams groups. Unresponsive brokers are skipped. */
 export async function listApplications(

@@ -2,7 +2,16 @@
  * Plans a topology's tasks from the topics in the cluster, and creates the missing internal topics, like
  * `InternalTopicManager` in Kafka Streams. All processes of an application compute the same task list.
  */
-import { applicationTopic, changelogTopic, droppedRecordsTopic, droppedRecordsTopicConfigs, changelogTopicConfig, repartitionTopicConfig, tasksTopic, tasksTopicConfigs } from '../../../../cluster/ownership/core/names.ts'
+import {
+  applicationTopic,
+  changelogTopic,
+  droppedRecordsTopic,
+  droppedRecordsTopicConfigs,
+  changelogTopicConfig,
+  repartitionTopicConfig,
+  tasksTopic,
+  tasksTopicConfigs,
+} from '../../../../cluster/ownership/core/names.ts'
 import { type GraphNode } from '../../core/topology/graph.ts'
 import { planPartitions } from '../../core/topology/partitions.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
@@ -26,10 +35,6 @@ import { isUnlimitedRetention } from '../../../../config/value.ts'
 
 /** The maximum number of topic configurations that are described concurrently. */
 const concurrentDescribeMax = 8
-
-
-
-
 
 /**
  * Validates the topics, creates the missing internal topics and lists the tasks. The client keeps the metadata of these
@@ -334,10 +339,7 @@ async function keyOrdersOf(
  * Keeps retention from deleting state. Releases up to 0.5 gave the changelogs of windows and joins a retention by the
  * clock, and let repartition topics inherit the cluster's size limit. Each start corrects such topics.
  */
-async function removeRetentionLimits(
-  tasks: readonly PlannedTask[],
-  deps: PlanDeps,
-): Promise<void> {
+async function removeRetentionLimits(tasks: readonly PlannedTask[], deps: PlanDeps): Promise<void> {
   const entryOf = async (name: string, wanted: string) =>
     (await deps.admin.describeConfig({ type: 'topic', name })).find(({ key }) => key === wanted)
   // Partition 0 has all topics of its subtopology.

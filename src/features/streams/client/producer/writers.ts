@@ -19,8 +19,6 @@ const lingerMs = 50
  */
 const transactionTimeoutMsMin = 10_000
 
-
-
 export function createWriter(
   {
     client,

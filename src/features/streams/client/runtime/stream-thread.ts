@@ -32,7 +32,11 @@ import { StandbyTasks } from '../tasks/standby-tasks.ts'
 import { type StateDirectory, stateDirectoryOf } from '../state/state-directory.ts'
 import { StoreRestorer } from '../state/store-restorer.ts'
 import { serveQuery, type QueryableTask } from '../queries/store-query.ts'
-import { type ProcessStreamsOptions, type StreamsClient, type StreamsOptions } from '../streams-options.ts'
+import {
+  type ProcessStreamsOptions,
+  type StreamsClient,
+  type StreamsOptions,
+} from '../streams-options.ts'
 import { TaskOffsetTracker } from '../group/task-offset-tracker.ts'
 import { TaskGroup, type TaskMove } from '../group/task-group.ts'
 import { clientTagsOf, topologySpec } from '../group/streams-protocol.ts'
@@ -70,12 +74,10 @@ export interface StreamThreadDeps {
   readonly isPaused: () => boolean
 }
 
-
 /** Enough for a commit, and for the other tasks to learn of it. */
 const recordSettleMs = 2500
 /** After a skip, a watermark that follows the clock needs a commit. Otherwise, only a punctuation can be due. */
 const skipSettleMs = { 'follow-clock': 1200, wait: 100 } as const
-
 
 /** Runs the tasks of one group member. */
 export class StreamThread {

@@ -21,7 +21,12 @@ import { incompleteMsMax } from '../../core/catch-up.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { type Clock } from '../../../../ports/clock.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
-import { type KeyRange, type KeyValueOperation, type KeyValueStore, type KeyValueStores } from '../../../../ports/key-value-store.ts'
+import {
+  type KeyRange,
+  type KeyValueOperation,
+  type KeyValueStore,
+  type KeyValueStores,
+} from '../../../../ports/key-value-store.ts'
 import { type Telemetry } from '../../../../ports/telemetry.ts'
 import { Semaphore } from '../../../../runtime/semaphore.ts'
 import { TimeSlicer } from '../../../../runtime/time-slicer.ts'
@@ -71,10 +76,8 @@ type PendingBatch =
   | ({ readonly type: 'rows'; readonly rows: DiskRows } & UnwrittenRows)
   | { readonly type: 'checkpoint'; readonly operations: readonly KeyValueOperation[] }
 
-
 const prefix = 2
 const value = new Uint8Array(0)
-
 
 /**
  * Opens or creates a task's database. Drops the rows of a store whose changelog was recreated or whose checkpoint is

@@ -19,7 +19,6 @@ import { cancelled } from '../../../../client/cluster/deadline.ts'
 import { type Clock } from '../../../../ports/clock.ts'
 import { type KeyValueSerdes } from '../../../../client/schema-binding.ts'
 
-
 const earliest = { type: 'earliest' } as const
 
 /** A partition to read, and the callback that receives its records. */
@@ -30,7 +29,6 @@ interface PartitionRead {
   readonly schemas?: KeyValueSerdes | undefined
   readonly onRecord: (record: FailedRecord) => void
 }
-
 
 /** The global tables are loaded before any other task starts, and are updated continuously afterward. */
 export class GlobalTables {

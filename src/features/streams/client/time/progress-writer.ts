@@ -1,7 +1,11 @@
 /** Passes one task's event-time progress on to the topics that it writes. */
 import { type OutputRecord, type RecordHeader } from '../../core/topology/record.ts'
 import { waitingBytesOf, LeadLimit } from '../../core/topology/time/lead-limit.ts'
-import { markerHeaders, type Progress, stamperOf } from '../../core/topology/time/progress-header.ts'
+import {
+  markerHeaders,
+  type Progress,
+  stamperOf,
+} from '../../core/topology/time/progress-header.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
 import { type ProgressBoard } from './progress-board.ts'
 import { encodeProgress } from '../../core/topology/time/input-report.ts'
@@ -16,8 +20,6 @@ export interface SinkTime {
   /** See `TaskClock.passableMsAt`. */
   readonly passableMs: () => number
 }
-
-
 
 /** Writes to one repartition topic: a stamp on each record, and markers to all partitions.  */
 export class ProgressWriter {

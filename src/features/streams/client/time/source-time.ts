@@ -22,14 +22,12 @@ interface SourcePartition {
   readonly isDrained: () => boolean
 }
 
-
 interface Pending {
   readonly progress: WritersProgress
   readonly seenAtMs: number
   readonly checkNumber: number
   endOffset?: number
 }
-
 
 export class SourceTime implements Progress {
   readonly name: string

@@ -25,7 +25,12 @@ import {
   areSamePartitions,
   noPartitions,
 } from '../../../../log/coordinators/core/group/topic-partitions.ts'
-import { type GroupDecision, hasMembers, rejectReservedId, type GroupsView } from '../../../../log/coordinators/core/group/view.ts'
+import {
+  type GroupDecision,
+  hasMembers,
+  rejectReservedId,
+  type GroupsView,
+} from '../../../../log/coordinators/core/group/view.ts'
 import { type TopologyPlan } from './plan-topology.ts'
 import { type StreamsMemberMetadata, type StreamsRecord } from './records.ts'
 import { recoveryLagMax, StreamsDraft } from './streams-draft.ts'
@@ -39,8 +44,6 @@ import { fromTaskSets, toTaskSets } from './tasks.ts'
 import { type StreamsView } from './store-reports.ts'
 import { mayPrecedeMarkers } from '../topology/time/input-report.ts'
 import { memberTimeOf } from '../topology/time/member-time.ts'
-
-
 
 /** The first heartbeat creates the group. It can replace a group of another type only if that group is empty. */
 export function decideStreamsGroupHeartbeat(

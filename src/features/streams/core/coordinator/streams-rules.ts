@@ -2,20 +2,35 @@
 import { listed, memberName } from '../../../../log/coordinators/core/group/history.ts'
 import { type SubscriptionResolver } from '../../../../log/coordinators/core/group/subscription-resolver.ts'
 import { noPartitions } from '../../../../log/coordinators/core/group/topic-partitions.ts'
-import { type AssignmentLabels, type FeatureRules, type GroupsView, type ShardKey, type GroupDetails } from '../../../../log/coordinators/core/group/view.ts'
+import {
+  type AssignmentLabels,
+  type FeatureRules,
+  type GroupsView,
+  type ShardKey,
+  type GroupDetails,
+} from '../../../../log/coordinators/core/group/view.ts'
 import { heapBytes } from '../../../../log/coordinators/core/heap-bytes.ts'
 import { sourceTopicsOf } from './plan-topology.ts'
 import { streamsRecordCodec } from './record-codec.ts'
 import { type StreamsRecord } from './records.ts'
 import { type StoreReports, type StreamsView } from './store-reports.ts'
 import { streamsMemberRemovalRecords } from './streams-decisions.ts'
-import { newStreamsGroup, replayStreams, streamsDelayMs, type StreamsGroup, streamsGroupState, type StreamsMember, streamsTarget } from './streams-group.ts'
+import {
+  newStreamsGroup,
+  replayStreams,
+  streamsDelayMs,
+  type StreamsGroup,
+  streamsGroupState,
+  type StreamsMember,
+  streamsTarget,
+} from './streams-group.ts'
 import { roleKey, taskName, tasksIn, parseRoleKey, toTaskSets } from './tasks.ts'
-import { type DescribedMember, type TopicPartitionList } from '../../../../protocol/core/api/consumer-groups.ts'
+import {
+  type DescribedMember,
+  type TopicPartitionList,
+} from '../../../../protocol/core/api/consumer-groups.ts'
 import { partitionIndex } from '../../../../base/id.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'
-
-
 
 export function streamsRules(
   reportsOf: (shard: ShardKey) => StoreReports,
@@ -102,10 +117,7 @@ function caughtUp(before: StreamsGroup, after: StreamsGroup): readonly string[] 
  * Builds the DescribeGroups response for a streams group: each member's tasks and the partitions that those tasks
  * consume.
  */
-function describeStreams(
-  { topics, storeReports }: StreamsView,
-  group: StreamsGroup,
-): GroupDetails {
+function describeStreams({ topics, storeReports }: StreamsView, group: StreamsGroup): GroupDetails {
   const { epoch, assignmentEpoch, topology, targets } = group
   const members = [...group.members.values()].map((member): DescribedMember => {
     const { id: memberId, instanceId, rackId, clientId, host, assigned, endpoint } = member

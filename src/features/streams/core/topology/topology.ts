@@ -19,13 +19,11 @@ export interface Subtopology {
   readonly stores: readonly StoreSpec[]
 }
 
-
 interface DescribedSubtopology {
   /** Negative for the subtopology of the global tables. */
   readonly id: number
   readonly nodes: readonly GraphNode[]
 }
-
 
 /** A validated graph of operators, returned by `StreamsBuilder.build`. It holds no state. */
 export class Topology {

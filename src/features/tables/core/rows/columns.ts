@@ -1,7 +1,6 @@
 /** The tree of a schema's columns, with what is needed to measure a row and to store it column by column. */
 import { childrenOf, type Field, type IcebergType } from '../schema.ts'
-import { cellsOf } from '../../../schemas/core/rows/record-reader.ts'
-import { type Cell, InexactCell } from '../../../schemas/core/rows/cells.ts'
+import { type Cell, cellsOf, InexactCell } from '../../../schemas/core/index.ts'
 
 export interface Column {
   readonly field: Field

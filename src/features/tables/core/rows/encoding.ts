@@ -22,9 +22,18 @@ import {
   type EncodeResult,
   type EncodeStop,
 } from './requests.ts'
-import { type Row } from '../../../schemas/core/rows/cells.ts'
-import { type Binding, type BuiltRow, keyOf, type RecordPosition, RowBuilder, type RowFormats, timestampOf, valueOf } from './row-builder.ts'
+import {
+  type Binding,
+  type BuiltRow,
+  keyOf,
+  type RecordPosition,
+  RowBuilder,
+  type RowFormats,
+  timestampOf,
+  valueOf,
+} from './row-builder.ts'
 import { freeBuffer } from '../../../../base/buffer-refcount.ts'
+import { type Row } from '../../../schemas/core/index.ts'
 
 export interface FileWriter {
   readonly add: (row: Row, size: Readonly<RowSize>) => void
@@ -53,7 +62,6 @@ const columnStepCount = 200
  */
 const manyFileCount = 256
 
-
 interface DeferredRecord extends RecordPosition {
   readonly partition: number
   readonly binding: Binding | undefined
@@ -65,7 +73,6 @@ type Source = Pick<DeferredRecord, 'bytes' | 'partition' | 'binding'>
 const fieldCount = 9
 /** Makes a block large enough for `freeBuffer`. */
 const blockRecordCount = 4096
-
 
 export class Encoding {
   readonly #request: EncodeRequest

@@ -1,10 +1,10 @@
 /**
- * The requests and results of the table encoder (`features/tables/ports/table-encoder.ts`). All are plain data, so they can be
+ * The requests and results of the table encoder (`features/tables/ports.ts`). All are plain data, so they can be
  * sent to and from a worker thread.
  */
-import { type TypedSource } from '../../../schemas/core/check-request.ts'
 import { type TableSchema, type ValueMode } from '../schema.ts'
 import { type Partitioning } from './partitioning.ts'
+import { type TypedSource } from '../../../schemas/core/index.ts'
 
 /** Consecutive records of one topic partition. */
 export interface BatchRun {

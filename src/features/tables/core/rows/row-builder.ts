@@ -3,7 +3,6 @@
  * that could be filled. Nothing that a record or a schema contains makes this fail.
  */
 import { lenientTextOf, MalformedBytesError, textOf } from '../../../../base/bytes.ts'
-import { type SchemaType } from '../../../schemas/core/api/schemas.ts'
 import {
   headerCountMax,
   varintAt,
@@ -21,17 +20,20 @@ import {
 } from '../schema.ts'
 import { type Column, measure, rootColumn, type RowSize, withoutInexact } from './columns.ts'
 import { decodedBytesMax, recordBytesMax } from './limits.ts'
+import { declaredIds, type EncodeRequest, type Side } from './requests.ts'
 import {
+  type Cell,
   cellsOf,
   microsOf,
   problemOf,
   readerOf,
   type RecordReader,
+  type Row,
   type RowFormat,
+  type SchemaType,
   tooManyValues,
-} from '../../../schemas/core/rows/record-reader.ts'
-import { declaredIds, type EncodeRequest, type Side } from './requests.ts'
-import { type Cell, type Row, valueCountMax } from '../../../schemas/core/rows/cells.ts'
+  valueCountMax,
+} from '../../../schemas/core/index.ts'
 
 export type RowFormats = Readonly<Record<SchemaType, RowFormat>>
 

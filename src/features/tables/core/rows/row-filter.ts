@@ -3,7 +3,7 @@ import { equalBytes, utf8 } from '../../../../base/bytes.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { builtInColumns } from '../schema.ts'
 import { type RowFilter } from './requests.ts'
-import { type Row } from '../../../schemas/core/rows/cells.ts'
+import { type Row } from '../../../schemas/core/index.ts'
 
 const rawKeyAt = builtInColumns.indexOf('_kafka_raw_key')
 

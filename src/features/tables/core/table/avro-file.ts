@@ -1,6 +1,6 @@
 /** Avro's object container file, uncompressed, and the parts of Avro schemas that Iceberg's manifests use. */
 import { equalBytes, MalformedBytesError, utf8 } from '../../../../base/bytes.ts'
-import { AvroInput, AvroOutput } from '../../../schemas/core/avro/binary.ts'
+import { AvroInput, AvroOutput } from '../../../schemas/core/index.ts'
 
 const magic = utf8('Obj\u0001')
 /** Readers only use the marker to check a block's end, because they never split a manifest. */

@@ -2,11 +2,11 @@
 import { isUuid, type NodeId, topicId, type TopicId } from '../../../../base/id.ts'
 import { clusterResource, topicResource } from '../../../../config/effective-config.ts'
 import { tableRetentionKey } from '../../settings.ts'
-import { storeMarkKey, storeMarkOf } from '../../../tiered-storage/core/settings/store-marks.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { markedRetentionMs } from './table-mark.ts'
 import { type TableMetadata } from './table-metadata.ts'
 import { hasTable, policyOf, type TablePolicy } from './table-policy.ts'
+import { storeMarkKey, storeMarkOf } from '../../../tiered-storage/core/index.ts'
 
 /** A table that was disabled before store marks existed is found by its retention setting. */
 export function idleTableIds(image: MetadataImage): ReadonlySet<TopicId> {

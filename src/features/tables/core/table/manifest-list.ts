@@ -1,6 +1,5 @@
 /** Iceberg's manifest list, which names the manifests of one snapshot with a summary of each. */
 import { MalformedBytesError } from '../../../../base/bytes.ts'
-import { type AvroInput, type AvroOutput } from '../../../schemas/core/avro/binary.ts'
 import { type Partitioning } from '../rows/partitioning.ts'
 import {
   avroRecord,
@@ -16,6 +15,7 @@ import {
 import { pathOfUrl } from './layout.ts'
 import { type ManifestEntry, sumFiles } from './manifest.ts'
 import { partitionings, specIdOf } from './partition-spec.ts'
+import { type AvroInput, type AvroOutput } from '../../../schemas/core/index.ts'
 
 type ByStatus = Readonly<Record<ManifestEntry['status'], number>>
 

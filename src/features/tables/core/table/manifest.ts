@@ -1,6 +1,5 @@
 /** Iceberg's manifest, which lists data files of one partition spec with their partition values and column metrics. */
 import { MalformedBytesError } from '../../../../base/bytes.ts'
-import { type AvroInput, type AvroOutput } from '../../../schemas/core/avro/binary.ts'
 import { type Partitioning } from '../rows/partitioning.ts'
 import { type ColumnMetrics } from '../rows/requests.ts'
 import { type TableSchema, schemaToJson } from '../schema.ts'
@@ -18,6 +17,7 @@ import {
 import { pathOfUrl } from './layout.ts'
 import { partitionFieldsOf, specIdOf } from './partition-spec.ts'
 import { type Totals } from './table-metadata.ts'
+import { type AvroInput, type AvroOutput } from '../../../schemas/core/index.ts'
 
 export interface DataFile {
   readonly path: string

@@ -5,8 +5,8 @@
  */
 import { parseStoredValue } from '../../../../config/value.ts'
 import { tableRetentionKey, topicSettings as tableTopicSettings } from '../../settings.ts'
-import { markLevel } from '../../../tiered-storage/core/settings/store-marks.ts'
 import { branchOf, type TableMetadata } from './table-metadata.ts'
+import { markLevel } from '../../../tiered-storage/core/index.ts'
 
 export function tableMark(metadata: TableMetadata): string {
   return `${metadata.version}:${branchOf(metadata, 'written').generation}:${offsetSumOf(metadata)}`

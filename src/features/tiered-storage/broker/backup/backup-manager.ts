@@ -11,18 +11,21 @@ import { pointDocument } from '../../core/backup/restore-point.ts'
 import { nextSequence, type PointEntry } from '../../core/backup/series.ts'
 import { clusterResource, dynamicSetting } from '../../../../config/effective-config.ts'
 import { clusterRestoreKey, seriesKey } from '../../core/settings/backup-settings.ts'
-import {
-  backupHealth,
-  type PointContents,
-  pointContentsOf,
-} from '../../core/health/backup-health.ts'
+import { backupHealth, type PointContents, pointContentsOf } from '../../core/health.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { type Metric, metric } from '../../../../ports/telemetry.ts'
 import { Backoff } from '../../../../runtime/backoff.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { type StoredSeries, type SeriesHead } from '../tiered/stored-series.ts'
-import { AttemptFailure, type BackupDeps, isCorruption, openSeries, reasonOf, requireStore } from './backup-deps.ts'
+import {
+  AttemptFailure,
+  type BackupDeps,
+  isCorruption,
+  openSeries,
+  reasonOf,
+  requireStore,
+} from './backup-deps.ts'
 import { BackupParticipant } from './backup-participant.ts'
 import { sweepSeries } from './sweep-series.ts'
 import { takeRestorePoint } from './take-restore-point.ts'
@@ -49,10 +52,8 @@ interface Retry {
   readonly image: MetadataImage
 }
 
-
 /** A short backup interval must not flood the metadata log. */
 const markIntervalMs = 60_000
-
 
 export class BackupManager {
   readonly participant: BackupParticipant

@@ -7,12 +7,38 @@ import { type NodeId } from '../../../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../../core/api/backup.ts'
 import { type CutStep, cutSteps, findUncovered, skippedBy } from '../../core/backup/cut.ts'
 import { encodeDocument } from '../../core/backup/json-codec.ts'
-import { describeGaps, leaderlessPartitions, type Outage, planGaps, lastPointsOf, withGroupNames, withLastPoints } from '../../core/backup/partial-point.ts'
-import { credentialsOf, groupsDocument, pointDocumentOf, hasUserTopics, type PointGaps, type GroupsDocument, pointDocument } from '../../core/backup/restore-point.ts'
-import { assertNextHead, nextSequence, type PointEntry, pointEntryOf, withNeededPoints, withPoint } from '../../core/backup/series.ts'
+import {
+  describeGaps,
+  leaderlessPartitions,
+  type Outage,
+  planGaps,
+  lastPointsOf,
+  withGroupNames,
+  withLastPoints,
+} from '../../core/backup/partial-point.ts'
+import {
+  credentialsOf,
+  groupsDocument,
+  pointDocumentOf,
+  hasUserTopics,
+  type PointGaps,
+  type GroupsDocument,
+  pointDocument,
+} from '../../core/backup/restore-point.ts'
+import {
+  assertNextHead,
+  nextSequence,
+  type PointEntry,
+  pointEntryOf,
+  withNeededPoints,
+  withPoint,
+} from '../../core/backup/series.ts'
 import { dynamicSetting } from '../../../../config/effective-config.ts'
 import { encryptionKeyLengthMin, parseBackupTopics } from '../../core/settings/backup-settings.ts'
-import { type MetadataImage, type TopicImage } from '../../../../cluster/metadata/core/image/image.ts'
+import {
+  type MetadataImage,
+  type TopicImage,
+} from '../../../../cluster/metadata/core/image/image.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { type SeriesHead, type StoredSeries } from '../tiered/stored-series.ts'
 import { AttemptFailure, type BackupDeps, requireStore, unlessDamaged } from './backup-deps.ts'
@@ -26,10 +52,6 @@ const pollRetryMs = 1000
 const lostPollCountMax = 3
 /** A log entry names at most this many gaps. */
 const gapCountMax = 10
-
-
-
-
 
 /**
  * Returns the restore points of the new head. Rejects with `AttemptFailure` or `ObjectStoreFault`. Without

@@ -6,7 +6,7 @@
 import { equalBytes, MalformedBytesError } from '../../../../base/bytes.ts'
 import { type Clock } from '../../../../ports/clock.ts'
 import { type Entropy } from '../../../../ports/entropy.ts'
-import { type ByteRange, type ObjectStore } from '../../ports/object-store.ts'
+import { type ByteRange, type ObjectStore } from '../../ports.ts'
 import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { type Ports } from '../../../../ports/ports.ts'
 import { Backoff } from '../../../../runtime/backoff.ts'
@@ -33,7 +33,6 @@ type Decode<T> = (bytes: Uint8Array) => T
  */
 const corruptReadCountMin = 3
 
-
 /** Outlasts a minute of throttling, which S3 applies while it scales a prefix. */
 const budgetMsDefault = 90_000
 /** For a caller that has its own retries, or that a user waits for, and for a fault that needs an operator. */
@@ -49,7 +48,6 @@ interface StoreRetryOptions extends Pick<Ports, 'clock' | 'entropy'> {
   /** No attempt begins later than this after the first one. */
   readonly budgetMs?: number | undefined
 }
-
 
 export class Bucket {
   readonly url: string

@@ -15,7 +15,15 @@ import { Semaphore, mapBounded } from '../../../../runtime/semaphore.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { Throttle } from '../../../../runtime/throttle.ts'
 import { Bucket } from './bucket.ts'
-import { InventoryBackup, type ShareGroupIds, GroupBackup, type GroupRevisions, type OffsetsByShard, type ChangedSchemas, SchemaBackup } from './inventory-backup.ts'
+import {
+  InventoryBackup,
+  type ShareGroupIds,
+  GroupBackup,
+  type GroupRevisions,
+  type OffsetsByShard,
+  type ChangedSchemas,
+  SchemaBackup,
+} from './metadata-backup.ts'
 import { type UntieredState } from './manifest-store.ts'
 import { TieredPartition, type TierProblem } from './tiered-partition.ts'
 import { ReadCache } from './read-cache.ts'
@@ -64,9 +72,7 @@ const growthWindowMs = 300_000
 /** The fraction of the cache that is reserved for indexes. */
 const indexCacheFraction = 1 / 16
 
-
 const deleteConcurrencyMax = 8
-
 
 export class RemoteLogManager {
   readonly #deps: TierDeps

@@ -4,7 +4,7 @@
  */
 import { equalBytes, MalformedBytesError, utf8 } from '../../../../base/bytes.ts'
 import { type ClusterId, type NodeId } from '../../../../base/id.ts'
-import { type ObjectStore } from '../../ports/object-store.ts'
+import { type ObjectStore } from '../../ports.ts'
 import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { type Ports } from '../../../../ports/ports.ts'
 import { Bucket } from './bucket.ts'
@@ -22,8 +22,6 @@ interface CheckingNode {
 /** The timeout of each request at startup. A broker must be able to start while its store is unavailable. */
 const startTimeoutMs = 3000
 const probeRange = { position: 100, length: 1024 }
-
-
 
 export class StoreCheck {
   readonly store: ObjectStore

@@ -15,7 +15,19 @@ import { EpochHistory } from '../../../../protocol/core/record/epoch-history.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
 import { type ProducerState } from '../../../../log/partitions/core/producer-state.ts'
 import { planRetention } from '../../../../log/partitions/core/retention-plan.ts'
-import { bytesOf, emptied, endOf, type Manifest, notUploaded, retainedParts, type StoredObject, withObject, withStart, withTopic, referencedNames } from '../../core/tiered/manifest.ts'
+import {
+  bytesOf,
+  emptied,
+  endOf,
+  type Manifest,
+  notUploaded,
+  retainedParts,
+  type StoredObject,
+  withObject,
+  withStart,
+  withTopic,
+  referencedNames,
+} from '../../core/tiered/manifest.ts'
 import { type TierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../../../../ports/fault.ts'
@@ -34,7 +46,6 @@ export interface TierMaintenanceDeps extends TierDeps {
   readonly onLoaded: () => void
 }
 
-
 type SweeperDeps = Pick<TierDeps, 'bucket' | 'controlRequests' | 'ports'>
 
 /**
@@ -44,7 +55,6 @@ type SweeperDeps = Pick<TierDeps, 'bucket' | 'controlRequests' | 'ports'>
 const listIntervalRunsMax = 4096
 /** Uploads resume after this many deletions. */
 const deletesPerRunMax = 64
-
 
 export class TierMaintenance {
   readonly sweeper: Sweeper

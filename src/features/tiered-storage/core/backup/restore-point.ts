@@ -21,10 +21,10 @@ import {
   type TopicImage,
 } from '../../../../cluster/metadata/core/image/image.ts'
 import { originalReplicas } from '../../../../cluster/metadata/core/image/reassignment.ts'
-import { takeoverKey, takeoverOf } from '../../../schemas/core/schemas-topic.ts'
 import { scramMechanisms } from '../../../../protocol/core/security/scram.ts'
 import { inventoryOf } from '../tiered/inventory.ts'
 import { type TopicSpec } from '../tiered/manifest.ts'
+import { takeoverKey, takeoverOf } from '../../../schemas/core/index.ts'
 
 const { bytes, count, dictionary, flag, list, optional, partition, shape, text, topicId } = kinds
 

@@ -9,18 +9,18 @@ import { crc32c } from '../../../../base/crc32c.ts'
 import { offset, type Offset, type TopicId, partitionKey } from '../../../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../../../base/uuid.ts'
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
-import { type ShareStart } from '../../../queues/core/api/share-groups.ts'
-import { truncateJobBackup } from '../../../queues/core/coordinator/job-backup.ts'
 import { settledParentOf } from '../../../../cluster/ownership/core/names.ts'
 import { compression, crcFrom, isControl } from '../../../../protocol/core/record/batch-header.ts'
 import { readRecords, type RecordView } from '../../../../protocol/core/record/batch-reader.ts'
+import { type GroupsDocument, type PointDocument, type PointTopic } from './restore-point.ts'
 import {
   decodeShare,
   encodeShare,
   initialShare,
-} from '../../../queues/core/partition/saved-share.ts'
-import { keyTypes } from '../../../queues/core/schedule/records.ts'
-import { type GroupsDocument, type PointDocument, type PointTopic } from './restore-point.ts'
+  keyTypes,
+  type ShareStart,
+  truncateJobBackup,
+} from '../../../queues/core/index.ts'
 
 /** The ID and the log end offsets of each restored topic, by its ID in the backup. */
 interface NewTopicIds {

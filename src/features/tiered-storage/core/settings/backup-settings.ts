@@ -57,9 +57,7 @@ export const backupSettings = {
   ),
 } as const
 
-
 const topicAlphabet = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-'
-
 
 /** Whether a cluster config is state of this cluster's backups, which must never be copied to another cluster. */
 export function isBackupStateKey(key: string): boolean {

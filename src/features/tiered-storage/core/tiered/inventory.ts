@@ -1,6 +1,6 @@
 /**
  * The inventory records what a cluster contained, so that a restore can report what the backup lacks. It holds only
- * names and counts, never a secret. `features/tiered-storage/broker/tiered/inventory-backup.ts` writes it, and `features/tiered-storage/restore/not-restored.ts`
+ * names and counts, never a secret. `features/tiered-storage/broker/tiered/metadata-backup.ts` writes it, and `features/tiered-storage/restore/not-restored.ts`
  * reads it.
  */
 import {

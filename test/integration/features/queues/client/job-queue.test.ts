@@ -11,7 +11,7 @@ import { type TestCluster } from '../../../../../src/testkit/index.ts'
 import {
   jobStates,
   type JobState,
-} from '../../../../../src/features/queues/client/admin/job-types.ts'
+} from '../../../../../src/features/queues/client/admin/jobs/job-types.ts'
 import { startCluster, warningsTo } from '../../../client/start-cluster.ts'
 import { sample } from '../../../../sample.ts'
 

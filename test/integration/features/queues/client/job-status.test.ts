@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/testkit/index.ts'
-import { type JobState } from '../../../../../src/features/queues/client/admin/job-types.ts'
+import { type JobState } from '../../../../../src/features/queues/client/admin/jobs/job-types.ts'
 import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
 import { withPriority } from '../../../../../src/features/queues/client/worker/priorities.ts'
 import {

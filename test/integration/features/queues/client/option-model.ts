@@ -8,7 +8,7 @@ import {
   type JobInfo,
   type JobState,
   jobStates,
-} from '../../../../../src/features/queues/client/admin/job-types.ts'
+} from '../../../../../src/features/queues/client/admin/jobs/job-types.ts'
 
 export const optionNames = [
   'order',

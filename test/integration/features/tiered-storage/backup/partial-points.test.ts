@@ -7,7 +7,7 @@ import {
   headName,
 } from '../../../../../src/features/tiered-storage/core/backup/series.ts'
 import { coordinatorPartition } from '../../../../../src/log/coordinators/core/coordinator-partition.ts'
-import { pointContentsOf } from '../../../../../src/features/tiered-storage/core/health/backup-health.ts'
+import { pointContentsOf } from '../../../../../src/features/tiered-storage/core/health.ts'
 import {
   settledTopicConfigs,
   tasksTopicConfigs,

@@ -4,7 +4,12 @@ import {
   isKnownRelation,
 } from '../../../../../src/features/postgres/core/table-evolution.ts'
 import { selectFrom } from '../../../../../src/features/postgres/core/selection.ts'
-import { type CapturedTable, type Column, type Table, currentFields } from '../../../../../src/features/postgres/core/tables.ts'
+import {
+  type CapturedTable,
+  type Column,
+  type Table,
+  currentFields,
+} from '../../../../../src/features/postgres/core/tables.ts'
 import { visibilityOf } from '../../../../../src/features/postgres/core/visibility.ts'
 
 /** Takes the columns in the order of their numbers. `-` is a dropped one, and `x=1` was added with a default. */

@@ -29,14 +29,12 @@ interface Stage<Origin> {
   last?: Entry<Origin> | undefined
 }
 
-
 interface Stages {
   readonly stageOf: (node: GraphNode) => number
   readonly count: number
   /** True if a store is used both before and after a call. The task must then finish each record before the next. */
   readonly isSerial: boolean
 }
-
 
 export class StageQueues<Origin = unknown> {
   readonly stages: Stages

@@ -2,7 +2,12 @@
 import { copyOf } from '../../../../../base/deep-copy.ts'
 import { type Serde } from '../../../../../base/serde.ts'
 import { internalName } from '../../../../../cluster/ownership/core/names.ts'
-import { type AsyncFunction, type AsyncOptions, type AsyncCall, type CallResult } from '../async/async-call.ts'
+import {
+  type AsyncFunction,
+  type AsyncOptions,
+  type AsyncCall,
+  type CallResult,
+} from '../async/async-call.ts'
 import { checkName, type Graph, type GraphNode } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { type Present } from '../record.ts'
@@ -51,7 +56,6 @@ const optionSets: Readonly<Record<string, OptionSet>> = {
   groupBy: 'newPairs',
 }
 
-
 const concurrencyMax = 10_000
 const timeoutMsMax = 3_600_000
 const serdeOptions: Readonly<Partial<Record<AsyncKind, readonly string[]>>> = {
@@ -77,7 +81,6 @@ const operators = {
 } satisfies Record<string, Operator<unknown, CallResult, unknown, unknown>>
 
 type AsyncKind = keyof typeof operators
-
 
 export class Stream<K, V> implements KStream<K, V> {
   readonly plan: KStreamPlan<unknown, unknown>

@@ -33,7 +33,6 @@ export interface TopicSink<K, V> {
 /** A timestamp extractor: returns the event time to use instead of the record's timestamp. */
 export type TimestampOf<K, V> = (value: V, record: StreamRecord<K | undefined, V>) => number
 
-
 const slabBytes = 64 * 1024
 /** `utf8` is faster for a shorter text. */
 const sharedLengthMin = 49
@@ -41,7 +40,6 @@ const sharedLengthMax = 4096
 const encoder = new TextEncoder()
 let slab = new ArrayBuffer(0)
 let usedBytes = slabBytes
-
 
 /**
  * The source operator. The serde never sees a null key. It does see a null value, unless `isTable` is set: the record

@@ -30,9 +30,7 @@ export interface StreamTableJoin<K, V, KT, VT, V2> {
   readonly isGlobal?: boolean
 }
 
-
 const sampleCountMax = 16
-
 
 export function joinStreamTable<K, V, KT, VT, V2>(
   join: StreamTableJoin<K, V, KT, VT, V2>,

@@ -19,8 +19,6 @@ interface BufferHost extends Pick<
   readonly hasCapacity: () => boolean
 }
 
-
-
 export class TaskBuffers {
   readonly #host: BufferHost
   readonly #buffers: readonly ReorderBuffer[]

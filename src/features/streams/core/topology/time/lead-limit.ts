@@ -10,12 +10,10 @@ import { type InputReport } from './input-report.ts'
 export const waitingOverheadBytes = 200
 const sampleCountMax = 64
 
-
 /** Readers may wait for a record that their paused writer has yet to read, so after this long it writes another share. */
 const stuckMsMax = 10_000
 
 type Reports = readonly (InputReport | undefined)[]
-
 
 export function waitingBytesOf({ key, value }: OutputRecord): number {
   return (key?.length ?? 0) + (value?.length ?? 0) + waitingOverheadBytes

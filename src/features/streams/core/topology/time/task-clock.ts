@@ -22,7 +22,6 @@ interface NodeTimer {
   readonly delayMs: number
 }
 
-
 /** The time of one input of a `TaskClock`: a time of an input topic, or a lane of a reorder buffer.  */
 export interface ClockInput {
   ms: number
@@ -36,7 +35,6 @@ export interface ClockInput {
 
 /** The `passableMs` that lets no record pass, not even one from before the first watermark. */
 export const nothingPassableMs = -3
-
 
 export class TaskClock {
   /** The stamp of the record being processed, or -1. */

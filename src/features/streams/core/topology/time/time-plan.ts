@@ -19,7 +19,6 @@ import { TopologyError } from '../topology-error.ts'
  */
 export type Wait = 'none' | 'order' | 'lookup' | 'watermark'
 
-
 interface HistoryPlan {
   /** A node that uses the history. */
   readonly node: GraphNode
@@ -31,7 +30,6 @@ interface HistoryPlan {
 
 /** The operators whose rows are those of a topic, one by one. */
 const rowByRowKinds = ['table', 'filter', 'filterNot', 'mapValues']
-
 
 export class TimePlan {
   /** The nodes at which watermarks lose some of their guarantee. */

@@ -21,10 +21,8 @@ export interface TopicTime {
   readonly timeOf: ((record: BytesRecord) => number) | undefined
 }
 
-
 /** Limits the size of an identity. One name in common is enough to recognize it. */
 const listedNameCount = 12
-
 
 /**
  * Returns the times of a topic by number, beginning with the primary one. That is the last function among the sources

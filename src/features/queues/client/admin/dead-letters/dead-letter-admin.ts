@@ -1,0 +1,410 @@
+/**
+ * Implements `admin.deadLetters`: lists, retries and deletes dead-letter records. Every call covers both kinds that a
+ * topic can have. These are scheduled records that could not be delivered to it, which the cluster keeps, and its own
+ * records if it is the dead-letter topic of a group or Streams application (`dead-letter-topic.ts`).
+ */
+import { type ScheduledEntry, scheduleIdOf } from '../../../core/api/scheduled.ts'
+import { producerDefaults } from '../../../../../config/client-defaults.ts'
+import { type ClusterView } from '../../../../../client/cluster/cluster-view.ts'
+import { type DeadLetterSelector, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
+import {
+  type DeadLetterAction,
+  DeadLetterTopic,
+  type StoredDeadLetter,
+  readOriginal,
+} from './dead-letter-topic.ts'
+import {
+  isAuthorizationError,
+  withMissingPermissions,
+} from '../../../../../client/cluster/permissions.ts'
+import { compressingWriter } from '../../../../../client/producer/compressing-writer.ts'
+import { Producer } from '../../../../../client/producer/producer.ts'
+import { type CallOptions } from '../../../../../client/records.ts'
+import { type ScheduledClient } from '../../schedules/scheduled-admin.ts'
+import { nameOf, type NamedTopic } from '../../../../../client/topic-handle.ts'
+import { deadlineOf, type Deadline } from '../../../../../client/cluster/deadline.ts'
+import { requeue, sendToGroup, type DeadRecord } from './requeue.ts'
+import { uniqueIdIn } from '../../../../../protocol/core/record/job-id-header.ts'
+import { RetryRouter } from './retry-router.ts'
+import { deadJobsTopic, queueOf } from '../../../../../cluster/ownership/core/names.ts'
+
+export { type DeadLetterSelector } from './dead-letter-selection.ts'
+
+/** A dead-letter record. */
+export interface DeadLetter {
+  /** The `scheduleId` of a scheduled record (`2-1517`), or the partition and offset in a dead-letter topic (`0@17`). */
+  readonly id: string
+  /** The ID of the job, if a queue worker dead-lettered the record. */
+  readonly jobId?: string
+  /** Why the record was dead-lettered. */
+  readonly reason: string
+  /** The `code` of the handler's error, or of its first cause that has one. Absent if there is none. */
+  readonly code?: string
+  /** The stack traces of the handler's error and its causes, truncated to 4000 characters. Absent if none was stored. */
+  readonly stack?: string
+  /** When the record was dead-lettered (in a dead-letter topic, its timestamp), in ms since the Unix epoch. */
+  readonly atMs: number
+  /** The topic to which `retry` writes it. */
+  readonly topic: string
+  /** The group or application that dead-lettered it. Undefined for a scheduled record. */
+  readonly group: string | undefined
+  /** The serialized key, truncated to 1024 bytes. Undefined if it is null. */
+  readonly key: Uint8Array | undefined
+  /** The serialized value, truncated to 1024 bytes. Undefined if it is null. */
+  readonly value: Uint8Array | undefined
+  /** Size of the untruncated value, in bytes. */
+  readonly valueBytes: number
+}
+
+/** The dead-letter records of a topic. */
+export interface DeadLetterList {
+  /** Number of matching records, regardless of `countMax`. */
+  readonly count: number
+  /** Counts by reason, most frequent first. Reasons beyond the first 1000 are counted as `(other reasons)`. */
+  readonly reasons: readonly { readonly reason: string; readonly count: number }[]
+  /** The first `countMax` matching records. */
+  readonly records: readonly DeadLetter[]
+  /**
+   * An opaque string. Pass it to `retry` or `delete` with the same selection to change only the records that this list
+   * counted, and none that were dead-lettered since.
+   */
+  readonly snapshot: string
+}
+
+/** Options of `retry`. */
+export interface DeadLetterRetryOptions extends DeadLetterSelector, CallOptions {
+  /** Writes the records to their original topics even if other groups, sinks or a table read those. Default false. */
+  readonly allGroups?: boolean | undefined
+}
+
+/** The result of `retry`. */
+export interface DeadLetterRetryResult {
+  /** Number of records that were retried. */
+  readonly count: number
+  /**
+   * Records not retried because the dead-letter topic holds only their original location: they were too large for it and
+   * the original cannot be read, or their share group does not set `errors.deadletterqueue.copy.record.enable`.
+   */
+  readonly incompleteCount: number
+}
+
+type FoundRecord =
+  | { readonly type: 'scheduled'; readonly letter: DeadLetter }
+  | {
+      readonly type: 'topic'
+      readonly letter: DeadLetter
+      readonly stored: StoredDeadLetter
+      readonly topic: DeadLetterTopic
+    }
+
+interface Writers {
+  readonly producer: Producer
+  readonly router: RetryRouter
+}
+
+type Selector = ReturnType<typeof selectorOf>
+
+const previewBytesMax = 1024
+const reasonCountMax = 1000
+const listedCountDefault = 100
+/** Dead-letter records are processed in pages of at most this many records or bytes. */
+const pageCountMax = 1000
+const pageBytesMax = 4 * 1024 * 1024
+
+/**
+ * Manages dead-letter records. Available as `client.admin.deadLetters`. Every call accepts `signal` and a per-request
+ * `timeoutMs`, requires read permission on the topic, and rejects with `SluiceError`.
+ *
+ * @example
+ * const { reasons } = await client.admin.deadLetters.list('jobs.dead')
+ * await client.admin.deadLetters.retry('jobs.dead', { reason: 'timed out' })
+ */
+export class DeadLetterAdmin {
+  readonly #cluster: ClusterView
+  readonly #scheduled: ScheduledClient
+  readonly #timeoutMs: number
+
+  constructor(cluster: ClusterView, scheduled: ScheduledClient, timeoutMs: number) {
+    this.#cluster = cluster
+    this.#scheduled = scheduled
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** Scans all dead-letter records of a topic, counts them by reason and returns up to `countMax` (default 100). */
+  async list(
+    topic: NamedTopic,
+    options: DeadLetterSelector & CallOptions = {},
+  ): Promise<DeadLetterList> {
+    const isSelected = selectorOf('list', options)
+    const snapshot = new ListSnapshot()
+    const { countMax = listedCountDefault } = options
+    const counts = new Map<string, number>()
+    const records: DeadLetter[] = []
+    let count = 0
+    const note = (found: FoundRecord): void => {
+      const { letter: deadLetter } = found
+      snapshot.add(deadLetter, found.type === 'topic' ? found.topic.id : undefined)
+      const isKnown = counts.has(deadLetter.reason) || counts.size < reasonCountMax
+      const reason = isKnown ? deadLetter.reason : '(other reasons)'
+      counts.set(reason, (counts.get(reason) ?? 0) + 1)
+      if (count++ < countMax) records.push(deadLetter)
+    }
+    try {
+      for await (const chunk of this.#pages(nameOf(topic), isSelected, options)) chunk.forEach(note)
+    } catch (cause) {
+      throw await this.#withMissingPermissions(
+        cause,
+        nameOf(topic),
+        { action: 'list', isSelected },
+        options,
+      )
+    }
+    const reasons = Array.from(counts, ([reason, each]) => ({ reason, count: each }))
+    reasons.sort((left, right) => right.count - left.count)
+    return { count, reasons, records, snapshot: snapshot.toString() }
+  }
+
+  /**
+   * Writes dead-letter records back to their original or target topics, with their keys, values and original headers.
+   * Only the group that failed receives a record. If others read its topic, it goes to `TOPIC.GROUP.retry`, and unless
+   * that group reads this topic, the call rejects with `POLICY_VIOLATION` and retries nothing. A scheduled record is delivered once, unless its reason
+   * states that an earlier attempt may have succeeded. A record from a dead-letter topic is written before it is marked
+   * as handled, so the next call duplicates it if this call is interrupted in between.
+   */
+  async retry(
+    topic: NamedTopic,
+    options: DeadLetterRetryOptions = {},
+  ): Promise<DeadLetterRetryResult> {
+    return this.#change(nameOf(topic), 'retry', options)
+  }
+
+  /**
+   * Discards dead-letter records and resolves with their count. Records in a dead-letter topic remain in its log until
+   * retention deletes them, which it does only after a retry or this call.
+   */
+  async delete(topic: NamedTopic, options: DeadLetterSelector & CallOptions = {}): Promise<number> {
+    return (await this.#change(nameOf(topic), 'cancel', options)).count
+  }
+
+  async #change(
+    name: string,
+    action: 'retry' | 'cancel',
+    options: DeadLetterRetryOptions,
+  ): Promise<DeadLetterRetryResult> {
+    const isSelected = selectorOf(action === 'retry' ? 'retry' : 'delete', options)
+    const { countMax, signal, timeoutMs } = options
+    const call = {
+      topic: name,
+      ...(signal && { signal }),
+      ...(timeoutMs !== undefined && { timeoutMs }),
+    }
+    let leftCount = countMax ?? Infinity
+    const deliveryTimeoutMs = options.timeoutMs ?? this.#timeoutMs
+    const producer = new Producer(this.#cluster, { ...producerDefaults, deliveryTimeoutMs })
+    const deps = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    const writers = { producer, router: new RetryRouter(deps, options) }
+    let [count, incompleteCount] = [0, 0]
+    try {
+      if (action === 'retry' && options.allGroups !== true)
+        await checkRoutes(writers.router, this.#pages(name, isSelected, options), leftCount)
+      for await (const matching of this.#pages(name, isSelected, options)) {
+        if (leftCount === 0) break
+        const chunk = matching.slice(0, leftCount)
+        leftCount -= chunk.length
+        const ids = chunk.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
+        count += (await this.#scheduled.change({ action }, ids, call)).doneCount
+        const all = chunk.filter((found) => found.type === 'topic')
+        const selected = all.filter(({ stored }) => action === 'cancel' || stored.hasContent)
+        const incomplete = all.filter(({ stored }) => action === 'retry' && !stored.hasContent)
+        const recovered = await this.#republishOriginals(writers, incomplete, options)
+        count += recovered.count
+        incompleteCount += recovered.incompleteCount
+        const topic = selected[0]?.topic
+        if (topic === undefined) continue
+        const records = selected.map(({ stored }) => ({ ...stored, ...stored.record.raw() }))
+        await topic.prepare()
+        if (action === 'retry') count += await this.#republish(writers, { topic, records }, options)
+        else {
+          await topic.markHandled(producer, 'delete', records)
+          count += records.length
+        }
+      }
+      return { count, incompleteCount }
+    } catch (cause) {
+      throw await this.#withMissingPermissions(cause, name, { action, isSelected }, options)
+    } finally {
+      await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
+    }
+  }
+
+  /** After an authorization failure, rereads the records, because only they show which other topics the call needs. */
+  async #withMissingPermissions(
+    cause: unknown,
+    name: string,
+    { action, isSelected }: { readonly action: DeadLetterAction; readonly isSelected: Selector },
+    options: CallOptions,
+  ): Promise<unknown> {
+    if (!isAuthorizationError(cause)) return cause
+    const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    const used = await DeadLetterTopic.open(parts, name)
+      .then(async (topic) =>
+        topic?.resourcesFor(action, (stored) => isSelected(fromTopic(stored), topic.id)),
+      )
+      .catch(() => undefined) // the records are unreadable, so only the dead-letter topic is known
+    return withMissingPermissions(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
+  }
+
+  /** Retries records without content by reading their originals, one at a time because each is large. */
+  async #republishOriginals(
+    writers: Writers,
+    records: readonly { readonly topic: DeadLetterTopic; readonly stored: StoredDeadLetter }[],
+    options: DeadLetterRetryOptions,
+  ): Promise<DeadLetterRetryResult> {
+    const deps = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    let [count, incompleteCount] = [0, records.length]
+    for (const { topic, stored } of records) {
+      const original = await readOriginal(deps, stored)
+      if (original === undefined) continue
+      await topic.prepare()
+      const records = [{ ...stored, ...original.raw(), headers: original.headers }]
+      count += await this.#republish(writers, { topic, records }, options)
+      incompleteCount -= 1
+    }
+    return { count, incompleteCount }
+  }
+
+  /** Writes records back to their source topics, and marks the written ones as handled even if others failed. Returns their number. */
+  async #republish(
+    { producer, router }: Writers,
+    {
+      topic,
+      records,
+    }: {
+      readonly topic: DeadLetterTopic
+      readonly records: readonly (StoredDeadLetter & DeadRecord)[]
+    },
+    options: DeadLetterRetryOptions,
+  ): Promise<number> {
+    let count = 0
+    const cluster = this.#cluster
+    const writer = compressingWriter(cluster, producer, options.timeoutMs ?? this.#timeoutMs)
+    const deadline = (): Deadline => this.#deadline(options)
+    const { allGroups } = options
+    let failure: PromiseRejectedResult | undefined
+    for (const [source, ofSource] of Map.groupBy(records, (one) => one.topic))
+      for (const [group, own] of Map.groupBy(ofSource, (one) => one.group)) {
+        // These are the names that `client.jobs` uses. Other programs expect a new ID and their own headers.
+        const keepsIds = group === queueOf(source) && own[0]?.record.topic === deadJobsTopic(group)
+        const call = { cluster, keepsIds, allGroups, writer, deadline, topic: source, group }
+        const to = await router.route({ ...call, isUnique: own.some(isUnique) })
+        const outcomes = await (to === source ? requeue(call, own) : sendToGroup(call, to, own))
+        const written = own.filter(
+          (_, index) => outcomes[index]?.status === 'fulfilled' && outcomes[index].value,
+        )
+        count += written.length
+        await topic.markHandled(producer, 'retry', written)
+        failure ??= outcomes.find((outcome) => outcome.status === 'rejected')
+      }
+    if (failure !== undefined) throw failure.reason
+    // @warning waits: A dead job is not retried while an unfinished job has its `uniqueId`. It is kept.
+    if (count < records.length)
+      cluster.ignored.warnAmbiguous(
+        'Some jobs stay dead, because an unfinished job has their uniqueId. Retry them once it has finished, or delete them.',
+      )
+    return count
+  }
+
+  async *#pages(
+    name: string,
+    isSelected: Selector,
+    options: CallOptions,
+  ): AsyncGenerator<readonly FoundRecord[]> {
+    const partitionCount = await this.#scheduled.partitionCount(options)
+    for (let scheduledPartition = 0; scheduledPartition < partitionCount; scheduledPartition++) {
+      for await (const page of this.#scheduled.pages(
+        { topic: name, isDead: true },
+        scheduledPartition,
+        options,
+      )) {
+        const records = page.map((entry) => fromScheduled(entry, name, scheduledPartition))
+        yield records
+          .filter((deadLetter) => isSelected(deadLetter, undefined))
+          .map((deadLetter) => ({ type: 'scheduled', letter: deadLetter }))
+      }
+    }
+    const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    const topic = await DeadLetterTopic.open(parts, name)
+    if (topic === undefined) return
+    let chunk: FoundRecord[] = []
+    let bytes = 0
+    for await (const stored of topic.unhandled()) {
+      const deadLetter = fromTopic(stored)
+      if (!isSelected(deadLetter, topic.id)) continue
+      chunk.push({ type: 'topic', letter: deadLetter, stored, topic })
+      bytes += deadLetter.valueBytes
+      if (chunk.length < pageCountMax && bytes < pageBytesMax) continue
+      yield chunk
+      chunk = []
+      bytes = 0
+    }
+    yield chunk
+  }
+
+  #deadline(options: CallOptions): Deadline {
+    return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
+  }
+}
+
+/** Rejects before anything is written, unless each of the first `countMax` records can reach its group alone. */
+async function checkRoutes(
+  router: RetryRouter,
+  pages: AsyncIterable<readonly FoundRecord[]>,
+  countMax: number,
+): Promise<void> {
+  let count = 0
+  for await (const page of pages)
+    for (const found of page) {
+      if (count++ >= countMax) return
+      if (found.type === 'topic')
+        await router.route({ ...found.letter, isUnique: isUnique(found.stored) })
+    }
+}
+
+function isUnique({ headers }: Pick<DeadRecord, 'headers'>): boolean {
+  return uniqueIdIn(headers) !== undefined
+}
+
+function fromScheduled(
+  entry: ScheduledEntry,
+  topic: string,
+  scheduledPartition: number,
+): DeadLetter {
+  const { reason = '', atMs, key, value, valueBytes } = entry
+  const id = scheduleIdOf(scheduledPartition, entry.id)
+  return { id, reason, atMs, topic, group: undefined, key, value, valueBytes }
+}
+
+function fromTopic({
+  record,
+  jobId,
+  reason,
+  code,
+  stack,
+  topic,
+  group,
+}: StoredDeadLetter): DeadLetter {
+  const { key, value } = record.raw()
+  return {
+    id: `${record.partition}@${record.offset}`,
+    ...(jobId !== undefined && { jobId }),
+    reason,
+    ...(code !== undefined && { code }),
+    ...(stack !== undefined && { stack }),
+    atMs: record.timestampMs,
+    topic,
+    group,
+    key: key && new Uint8Array(key.subarray(0, previewBytesMax)),
+    value: value && new Uint8Array(value.subarray(0, previewBytesMax)),
+    valueBytes: value?.length ?? 0,
+  }
+}

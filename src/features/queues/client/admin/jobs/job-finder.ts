@@ -1,0 +1,215 @@
+/**
+ * Resolves a job ID to where the job is. An ID is either a position in a log, or the `scheduleId` of a delayed job,
+ * which leads to a position once the job is delivered. The job may be in any priority level of its queue. An ID
+ * follows its job to the record that has replaced it, or in which it is retried after it was dead.
+ */
+import { isAuthorizationError } from '../../../../../client/cluster/permissions.ts'
+import { offset, partitionIndex, type TopicId } from '../../../../../base/id.ts'
+import { RecentMap } from '../../../../../base/recent-map.ts'
+import { type JobDescription, successorsMax } from '../../../core/api/jobs.ts'
+import { type ScheduledOutcome, scheduleIdOf } from '../../../core/api/scheduled.ts'
+import { type JobPosition } from '../../../core/coordinator/job-records.ts'
+import {
+  priorityParentOf,
+  defaultRetryTopic,
+  queueOf,
+} from '../../../../../cluster/ownership/core/names.ts'
+import { parseRecordId, recordIdOf } from '../../../../../protocol/core/record/record-id.ts'
+import { retryNameOf } from '../../../../../protocol/core/record/retry-headers.ts'
+import { type ClusterView } from '../../../../../client/cluster/cluster-view.ts'
+import { type Deadline, remainingMs } from '../../../../../client/cluster/deadline.ts'
+import { existingTopic } from '../../../../../client/cluster/request-any-broker.ts'
+import { SluiceError } from '../../../../../client/errors.ts'
+import { topicsById } from '../../../../../client/group/topics-by-id.ts'
+import { type CallOptions } from '../../../../../client/records.ts'
+import { JobLookups } from './job-lookups.ts'
+import { type ScheduledClient, type DeduplicatedRecord } from '../../schedules/scheduled-admin.ts'
+import { isJobId } from '../../../../../protocol/core/record/job-id-header.ts'
+
+export interface JobQuery {
+  readonly topic: string
+  readonly group: string
+  readonly id: string
+  readonly deadline: Deadline
+  /** Reads the key and the value without truncating them. */
+  readonly isWhole?: boolean
+}
+
+/** A job in the log of `topic`, which is the topic of its priority level. */
+export interface LoggedJob {
+  readonly type: 'logged'
+  readonly topic: string
+  readonly position: JobPosition
+  readonly description: JobDescription
+  /** Set if the share coordinator has forgotten the job, so that only its scheduled retry record remains. */
+  readonly scheduledRetry?: DeduplicatedRecord
+}
+
+/** A delayed job that has not reached its topic. `scheduleId` is the original's if the job was a duplicate. */
+export interface DelayedJob {
+  readonly type: 'delayed'
+  readonly topic: string
+  readonly scheduleId: string
+  readonly outcome: ScheduledOutcome
+}
+
+export type FoundJob = LoggedJob | DelayedJob
+
+const knownTopicCountMax = 1000
+
+/** Throws `INVALID_ARGUMENT` unless `id` has the form of a job ID. */
+export function checkJobId(id: unknown): void {
+  if (typeof id === 'string' && isJobId(id)) return
+  const shown =
+    typeof id === 'string' ? JSON.stringify(id.slice(0, 100)) : `a value of type ${typeof id}`
+  const message = `${shown} is not a job ID: use the id of the result of add or send, or record.id in a handler`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+export class JobFinder {
+  readonly #cluster: ClusterView
+  readonly #scheduled: ScheduledClient
+  readonly #lookups: JobLookups
+  /** The topic in which the last job with an origin was found, by queue and origin. */
+  readonly #known = new RecentMap<string, { readonly name: string; readonly id: TopicId }>(
+    knownTopicCountMax,
+  )
+
+  constructor(cluster: ClusterView, scheduled: ScheduledClient) {
+    this.#cluster = cluster
+    this.#scheduled = scheduled
+    this.#lookups = new JobLookups(cluster)
+  }
+
+  /** Returns undefined if the ID is not of this queue. Rejects if the queue's topic does not exist. */
+  async find(query: JobQuery): Promise<FoundJob | undefined> {
+    const parsed = parseRecordId(query.id)
+    const key = `${parsed?.originId} ${query.topic}`
+    const known = parsed && this.#known.get(key)
+    // A topic that was restored since has another ID.
+    const again = known && (await this.#findIn(known, query).catch(ignoreDeletedTopic))
+    if (again !== undefined) return again
+    for await (const topic of this.topicsOf(query)) {
+      const found = await this.#findIn(topic, query)
+      if (found === undefined) continue
+      if (parsed !== undefined) this.#known.set(key, topic)
+      return found
+    }
+    return undefined
+  }
+
+  /** Returns the current state of a job that was found before. */
+  async refresh(job: FoundJob, query: JobQuery): Promise<FoundJob | undefined> {
+    if (job.type === 'delayed') return this.find({ ...query, topic: job.topic, id: job.scheduleId })
+    const description = await this.#lookups.describe(query.group, job.position, query.deadline)
+    return this.#follow(
+      { type: 'logged', topic: job.topic, position: job.position, description },
+      query,
+    )
+  }
+
+  async #follow(job: LoggedJob, { group, deadline }: JobQuery): Promise<LoggedJob> {
+    let { position, description } = job
+    for (let count = 0; description.successor !== undefined && count < successorsMax; count++) {
+      position = { ...position, ...description.successor }
+      description = await this.#lookups.describe(group, position, deadline)
+    }
+    const { state, nextAttemptAtMs } = description
+    const isEvicted = state === 'unknown' || (state === 'retrying' && nextAttemptAtMs === undefined)
+    if (!isEvicted) return { ...job, position, description }
+    const topic = defaultRetryTopic(job.topic, group)
+    const deduplicationId = retryNameOf(
+      recordIdOf(description.originId, position.partition, position.offset),
+      group,
+    )
+    const retry = await this.#scheduled
+      .describeNamed(topic, deduplicationId, this.callOf(deadline))
+      .catch((cause: unknown) => {
+        if (!isAuthorizationError(cause)) throw cause
+      })
+    if (retry?.record === undefined) return { ...job, position, description }
+    description = {
+      ...description,
+      state: 'retrying',
+      attempts: 1,
+      nextAttemptAtMs: retry.record.atMs,
+    }
+    return {
+      ...job,
+      position,
+      description,
+      ...(state === 'unknown' && { scheduledRetry: { topic, deduplicationId } }),
+    }
+  }
+
+  /** The ID of an existing topic. */
+  async idOf(name: string, deadline: Deadline): Promise<TopicId> {
+    const id = (await existingTopic(this.#cluster, name, deadline))?.id
+    if (id !== undefined) return id
+    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+  }
+
+  /** The options that end a call at this deadline. */
+  callOf(deadline: Deadline): CallOptions {
+    const timeoutMs = remainingMs(this.#cluster.ports.clock, deadline, 1)
+    return {
+      ...(timeoutMs < Infinity && { timeoutMs }),
+      ...(deadline.signal && { signal: deadline.signal }),
+    }
+  }
+
+  /** The queue's own topic, then its priority levels. */
+  async *topicsOf({
+    topic,
+    deadline,
+  }: Pick<JobQuery, 'topic' | 'deadline'>): AsyncGenerator<{ name: string; id: TopicId }> {
+    yield { name: topic, id: await this.idOf(topic, deadline) }
+    for (const { name, id } of (await topicsById(this.#cluster, deadline)).values())
+      if (priorityParentOf(name) === topic) yield { name, id }
+  }
+
+  async #findIn(
+    { name: topic, id: topicId }: { readonly name: string; readonly id: TopicId },
+    query: JobQuery,
+  ): Promise<FoundJob | undefined> {
+    const { id, group, deadline, isWhole } = query
+    const describe = async (at: { partition: number; offset: number }): Promise<LoggedJob> => {
+      const position = {
+        topicId,
+        partition: partitionIndex(at.partition),
+        offset: offset(at.offset),
+      }
+      const description = await this.#lookups.describe(group, position, deadline)
+      return { type: 'logged', topic, position, description }
+    }
+    const parsed = parseRecordId(id)
+    if (parsed !== undefined) {
+      const job = await describe(parsed)
+      // The send of a duplicate names a restored original by the topic's current ID. A missing partition has no origin.
+      const { originId } = job.description
+      const isSame = parsed.originId === originId || parsed.originId === topicId
+      return isSame && originId !== '' ? this.#follow(job, query) : undefined
+    }
+    const outcome = await this.#scheduled.describe(topic, id, this.callOf(deadline), isWhole)
+    const { state, partition, offset: at, originalId, replacedBy } = outcome
+    const survivor = replacedBy ?? originalId
+    if (survivor !== undefined) {
+      // It may be in another priority level.
+      const next = {
+        ...query,
+        topic: queueOf(topic),
+        id: scheduleIdOf(Number.parseInt(id), survivor),
+      }
+      return (await this.#findIn({ name: topic, id: topicId }, next)) ?? this.find(next)
+    }
+    if (state === 'delivered' && partition !== undefined && at !== undefined)
+      return this.#follow(await describe({ partition, offset: at }), query)
+    if (state === 'delivered' || state === 'unknown') return undefined
+    return { type: 'delayed', topic, scheduleId: id, outcome }
+  }
+}
+
+function ignoreDeletedTopic(cause: unknown): undefined {
+  if (cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_ID') return undefined
+  throw cause
+}
