@@ -9,6 +9,8 @@
  * 12:00. At 12:00:10 the transaction is 10 s old, not minus 4 minutes.
  */
 
+const scansPerExpiration = 100
+
 /** Simultaneous readings of a host's two clocks, in ms. */
 export interface Moment {
   /** The monotonic clock, which never jumps. */
@@ -73,5 +75,24 @@ export class Ages {
       if (entry.wasQueried) entry.wasQueried = false
       else this.#entries.delete(key)
     }
+  }
+}
+
+/**
+ * Decides when to scan a collection for items that have been idle for too long. Scans are a hundredth of the expiration
+ * time apart, so an item expires at most 1 % late, and is visited about a hundred times in its life however many there
+ * are.
+ */
+export class ExpiryPacer {
+  #scannedAtMs = -Infinity
+
+  /** Whether a scan is due at the monotonic time `nowMs`. */
+  isDue(nowMs: number, expirationMs: number): boolean {
+    return nowMs - this.#scannedAtMs >= expirationMs / scansPerExpiration
+  }
+
+  /** Records a scan that has removed all expired items. */
+  scanned(nowMs: number): void {
+    this.#scannedAtMs = nowMs
   }
 }

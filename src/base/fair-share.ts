@@ -1,4 +1,6 @@
-/** The rule by which principals share a bounded table, so that none can fill it for the others. */
+/**
+ * The rules by which principals share a bounded table, so that none can fill it, or push out the entries of the others.
+ */
 import { assert } from './assert.ts'
 
 /** This many principals stay listed without slots, because a small `Map` reallocates its table on each deletion. */
@@ -41,4 +43,23 @@ export class FairShare {
     else this.#counts.set(principal, ownCount)
     this.#usedCount -= count
   }
+}
+
+/**
+ * Returns the entry to evict: the first of the owner that has the most. On a tie, the owner with the earliest entry
+ * loses it.
+ */
+export function firstOfBusiest<T>(
+  entries: Iterable<T>,
+  ownerOf: (entry: T) => unknown,
+): T | undefined {
+  const owners = new Map<unknown, { readonly first: T; count: number }>()
+  for (const entry of entries) {
+    const owner = owners.get(ownerOf(entry))
+    if (owner === undefined) owners.set(ownerOf(entry), { first: entry, count: 1 })
+    else owner.count += 1
+  }
+  let busiest: { readonly first: T; readonly count: number } | undefined
+  for (const owner of owners.values()) if (owner.count > (busiest?.count ?? 0)) busiest = owner
+  return busiest?.first
 }

@@ -1,9 +1,12 @@
 /**
- * Waits until a starting node hears from the quorum. Other voters may be down for hours, so the wait has no timeout. A
- * periodic warning tells the operator which voters are not responding.
+ * The two waits of a starting node: for the quorum, and then for its replicas to catch up. Other voters may be down for
+ * hours, so the first has no timeout. A periodic warning tells the operator which voters are not responding.
  */
 import { type Ports } from '../ports/ports.ts'
 import { type Quorum } from '../cluster/raft/raft-driver.ts'
+import { type NodeId } from '../base/id.ts'
+import { type MetadataImage } from '../cluster/metadata/core/image/image.ts'
+import { type Clock } from '../ports/clock.ts'
 
 type QuorumDiagnostics = Pick<
   Quorum,
@@ -15,6 +18,9 @@ type AwaitedQuorum = QuorumDiagnostics &
 /** Longer than an election takes. */
 const firstWarningMs = 3000
 const warningIntervalMs = 30_000
+
+/** A replica that has not caught up after this time may never do so, and no longer delays readiness. */
+const catchUpMsMax = 10 * 60_000
 
 /** Resolves when a leader is known, the quorum rejects this node, or `signal` aborts. */
 export async function awaitQuorum(
@@ -52,4 +58,66 @@ export function explainNoLeader(quorum: QuorumDiagnostics): string {
   if (silent.length === 0)
     return 'The quorum has no leader yet: a majority of its voters must be running.'
   return `No response from the quorum at ${silent.join(', ')}: start those nodes, or correct controller.quorum.bootstrap.servers.`
+}
+
+/**
+ * Delays the readiness of a restarted broker until its replicas have caught up and its peers can reach it. In a rolling
+ * update, the orchestrator stops the next node as soon as this one is ready, and writes could stall with one more
+ * replica missing.
+ */
+export class CatchUpTracker {
+  readonly #clock: Clock
+  #sinceMs: number | undefined
+  #isDone = false
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Call this while the broker is not serving. It must catch up again once it serves. */
+  reset(): void {
+    this.#sinceMs = undefined
+    this.#isDone = false
+  }
+
+  /**
+   * Explains why a serving broker is not ready yet. `unreached` says which peers cannot reach it. Once it has caught up,
+   * returns undefined until `reset`. A standby catches up without joining an ISR.
+   */
+  whyNotCaughtUp(
+    image: MetadataImage,
+    broker: NodeId,
+    unreached?: string,
+    isCaughtUpStandby?: () => boolean,
+  ): string | undefined {
+    if (this.#isDone) return undefined
+    this.#sinceMs ??= this.#clock.nowMs()
+    const count = countBehind(image, broker)
+    this.#isDone =
+      ((count === 0 || isCaughtUpStandby?.() === true) && unreached === undefined) ||
+      this.#clock.nowMs() - this.#sinceMs >= catchUpMsMax
+    if (this.#isDone) return undefined
+    return (
+      explainDemotion(image, broker) ??
+      unreached ??
+      `This broker is still catching up with the leaders of ${count} partitions.`
+    )
+  }
+}
+
+export function explainDemotion(image: MetadataImage, broker: NodeId): string | undefined {
+  const { demotion } = image.brokers.get(broker) ?? {}
+  return demotion && `This broker is demoted (${demotion.cause}): ${demotion.detail}.`
+}
+
+/** Counts the broker's out-of-sync replicas whose partitions have a leader to catch up from. */
+function countBehind(image: MetadataImage, broker: NodeId): number {
+  let count = 0
+  for (const { partitions } of image.topics.values()) {
+    for (const { replicas, addingReplicas, isr, leader } of partitions) {
+      const isBehind = replicas.includes(broker) && !isr.includes(broker)
+      if (isBehind && leader !== undefined && !addingReplicas.includes(broker)) count += 1
+    }
+  }
+  return count
 }

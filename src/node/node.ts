@@ -4,7 +4,7 @@
  * metadata loader, controller and broker in that order, and closes them in reverse.
  */
 import { present } from '../base/assert.ts'
-import { type ClusterId, type NodeId } from '../base/id.ts'
+import { type ClusterId, type NodeId, nodeId, type Epoch, type Offset } from '../base/id.ts'
 import { type Authorizer } from '../cluster/access/core/authorizer.ts'
 import { type Endpoint } from '../protocol/core/api/endpoint.ts'
 import { dynamicSetting } from '../config/effective-config.ts'
@@ -21,7 +21,7 @@ import { type Broker } from '../log/broker/broker.ts'
 import { ControllerRuntime } from '../cluster/controller/controller-runtime.ts'
 import { type Metric } from '../ports/telemetry.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type ClusterClock } from '../cluster/clock/cluster-clock.ts'
+import { ClusterClock } from '../cluster/clock/cluster-clock.ts'
 import { loadMetadata } from '../cluster/raft/metadata-loader.ts'
 import { MetadataPublisher } from '../cluster/raft/metadata-publisher.ts'
 import { SnapshotFiles } from '../cluster/raft/snapshot-files.ts'
@@ -39,8 +39,8 @@ import {
   metadataPolicy,
   metadataStorageSettings,
 } from '../log/storage/storage-settings.ts'
-import { awaitQuorum, explainNoLeader } from './await-quorum.ts'
-import { BrokerHost } from './broker-host.ts'
+import { awaitQuorum, explainNoLeader, CatchUpTracker, explainDemotion } from './await-quorum.ts'
+import { BrokerHost, type BrokerHostStatus } from './broker-host.ts'
 import {
   checkDataDirectories,
   checkDirectory,
@@ -51,7 +51,6 @@ import {
   type NodeIdentity,
 } from './directories.ts'
 import { planListeners, type Role, rolesOf } from './listeners/listener-plan.ts'
-import { CatchUpTracker, explainDemotion } from './catch-up.ts'
 import {
   brokerMetrics,
   controllerMetrics,
@@ -59,11 +58,8 @@ import {
   metadataMetrics,
   quorumMetrics,
 } from './node-metrics.ts'
-import { nodeClock } from './node-clock.ts'
 import { NodeCounters } from './node-counters.ts'
-import { type NodeStatus } from './node-status.ts'
-import { readBootstrapRecords } from './bootstrap-records.ts'
-import { watchMetadataVersion } from './metadata-version-watch.ts'
+import { readBootstrapRecords } from './format-node.ts'
 import { NodeAudit } from './security/node-audit.ts'
 import { NodeListeners } from './listeners/node-listeners.ts'
 import { nodeSecurity } from './security/node-security.ts'
@@ -72,6 +68,12 @@ import { StartFailure } from './start-failure.ts'
 import { DirectoryIo } from './io/directory-io.ts'
 import { scheduledPorts } from './io/scheduled-ports.ts'
 import { type NodeFeature } from './node-feature.ts'
+import { explainUpgradeChoice, type SecurityGap } from '../config/security-policy.ts'
+import {
+  metadataVersionFeature,
+  metadataVersionMax,
+  safeDefaultsLevel,
+} from '../cluster/metadata/core/features.ts'
 
 export interface NodeOptions {
   readonly ports: Ports
@@ -543,4 +545,78 @@ export class Node {
       onFailure?.(cause)
     })
   }
+}
+
+/**
+ * Connects a node's `ClusterClock` to its settings and to the cluster's membership. `caughtUpQuorum` returns undefined
+ * until the node's metadata is current, because an old image lacks members.
+ */
+function nodeClock(
+  node: { readonly ports: Ports; readonly settings: Settings; readonly nodeId: NodeId },
+  images: MetadataPublisher,
+  caughtUpQuorum: () => Quorum | undefined,
+): ClusterClock {
+  const configured = node.settings['broker.host.id']
+  const machine = configured === -1 ? node.nodeId : nodeId(configured)
+  const isOnlyHost = (): boolean => {
+    for (const broker of images.current().brokers.values())
+      if ((broker.machine ?? broker.id) !== machine) return false
+    const quorum = caughtUpQuorum()
+    const voters = quorum?.votersAt(quorum.endOffset()).voters
+    return voters?.every((voter) => voter.nodeId === machine) === true
+  }
+  const { clock, telemetry } = node.ports
+  return new ClusterClock({ clock, telemetry, machine, isOnlyHost })
+}
+
+interface VersionWatch {
+  readonly settings: Settings
+  readonly features: readonly NodeFeature[]
+  readonly isCaughtUp: () => boolean
+  readonly signal: AbortSignal
+}
+
+/**
+ * Stops a node that does not fit the cluster's `metadata.version`, which it learns only after it has started.
+ *
+ * Throws `StartFailure` if the node must stop. Images from before the node has caught up are ignored, because the level
+ * may have changed since.
+ */
+async function watchMetadataVersion(
+  images: MetadataPublisher,
+  { settings, features, isCaughtUp, signal }: VersionWatch,
+): Promise<void> {
+  const level = (): number => images.current().features.get(metadataVersionFeature) ?? 0
+  const isKnown = (): boolean => (level() > 0 || images.current().brokers.size > 0) && isCaughtUp()
+  if (!(await images.published.until(isKnown, { signal }))) return
+  const gaps = (): readonly SecurityGap[] =>
+    features.flatMap(({ securityGaps }) => securityGaps?.(images.current()) ?? [])
+  // A broker has caught up before it is unfenced, so it has not served a client yet.
+  const choice = level() < safeDefaultsLevel ? explainUpgradeChoice(settings, gaps()) : undefined
+  if (choice !== undefined) throw new StartFailure('INVALID_CONFIG', choice)
+  // A broker is rejected when it registers. A controller does not register, and could be elected to process records
+  // that it does not understand.
+  if (!settings['process.roles'].includes('controller')) return
+  if (!(await images.published.until(() => level() > metadataVersionMax, { signal }))) return
+  throw new StartFailure(
+    'INVALID_CONFIG',
+    `The cluster is at ${metadataVersionFeature} ${level()}, but this release supports at most ${metadataVersionMax}: start the release that the other nodes run.`,
+  )
+}
+
+/** The state of a node, for operators. */
+export interface NodeStatus {
+  readonly nodeId: NodeId
+  readonly clusterId: ClusterId
+  readonly roles: readonly Role[]
+  readonly quorum: {
+    readonly epoch: Epoch
+    readonly leaderId?: NodeId
+    readonly isLeader: boolean
+    readonly highWatermark: Offset
+  }
+  readonly metadataOffset: Offset
+  readonly isActiveController: boolean
+  /** Absent without the broker role. */
+  readonly broker?: BrokerHostStatus
 }

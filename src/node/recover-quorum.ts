@@ -1,7 +1,8 @@
 /**
- * Recovers the metadata quorum from one surviving controller after a majority of the voters is permanently lost. The
- * node must be stopped. Its entire metadata log becomes the cluster's, and anything that the lost voters committed
- * beyond its end is lost. So the caller is shown where the log ends, and must confirm.
+ * The two repairs of the metadata quorum, which both read the metadata directory of a stopped node. `restoreMetadata`
+ * returns committed metadata that the quorum lost. `recoverQuorum` continues from one surviving controller after a
+ * majority of the voters is permanently lost. Its entire metadata log becomes the cluster's, and anything that the lost
+ * voters committed beyond its end is lost. So the caller is shown where the log ends, and must confirm.
  */
 import {
   type ClusterId,
@@ -10,6 +11,7 @@ import {
   type Epoch,
   type NodeId,
   type Offset,
+  offset,
 } from '../base/id.ts'
 import { type Endpoint } from '../protocol/core/api/endpoint.ts'
 import { type Settings } from '../config/settings.ts'
@@ -29,12 +31,23 @@ import { encodeControlRecord } from '../protocol/core/record/control-record.ts'
 import { readStart } from '../cluster/raft/read-start.ts'
 import { SnapshotFiles } from '../cluster/raft/snapshot-files.ts'
 import { ElectionStore } from '../log/storage/election-store.ts'
-import { type LogDirectory } from '../log/storage/log-directory.ts'
+import { LogDirectory } from '../log/storage/log-directory.ts'
 import { type PartitionLog } from '../log/storage/partition-log.ts'
-import { checkDirectory, pathsOf } from './directories.ts'
+import { checkDirectory, pathsOf, faultsAsFailures } from './directories.ts'
 import { planListeners, rolesOf } from './listeners/listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
-import { imageAt, type StoppedNodePorts, withMetadataDirectory } from './stopped-metadata.ts'
+import {
+  type RestoreMetadataRequest,
+  type RestoreMetadataResponse,
+} from '../protocol/core/api/restore-metadata.ts'
+import { encodeRecord } from '../cluster/metadata/core/record-codec.ts'
+import { imageRecords } from '../cluster/metadata/core/snapshot/image-records.ts'
+import { quorumCheckpointFile } from '../cluster/raft/quorum-checkpointer.ts'
+import { type Ports } from '../ports/ports.ts'
+import { CommittedLog } from '../cluster/raft/committed-log.ts'
+import { loadMetadata } from '../cluster/raft/metadata-loader.ts'
+import { MetadataPublisher } from '../cluster/raft/metadata-publisher.ts'
+import { metadataStorageSettings } from '../log/storage/storage-settings.ts'
 
 /** Describes the surviving controller's metadata log. */
 export interface SurvivingLog extends DataLoss {
@@ -229,4 +242,120 @@ function controllerEndpoint(settings: Settings): Endpoint {
     throw new StartFailure('INVALID_CONFIG', message)
   }
   return known
+}
+
+interface RestoreMetadataOptions {
+  readonly ports: StoppedNodePorts
+  /** The node's metadata directory. */
+  readonly path: string
+  readonly settings: Settings
+  /** Sends the request to the running cluster. */
+  readonly send: (request: RestoreMetadataRequest) => Promise<RestoreMetadataResponse>
+  /** Decides whether to restore these changes. Nothing has been changed when it is called. */
+  readonly confirm: (changes: RestoreMetadataResponse) => Promise<boolean>
+}
+
+interface RestoredMetadata extends RestoreMetadataResponse {
+  readonly nodeId: NodeId
+  /** False if the caller did not confirm. */
+  readonly isRestored: boolean
+}
+
+/**
+ * Returns the committed metadata that the quorum lost to the cluster, from a node that stopped for that reason. The
+ * controller merges it (`cluster/controller/core/lost-metadata`). Only then is the node allowed to follow the quorum's
+ * log, so an interrupted run can be repeated.
+ *
+ * Throws `StartFailure`, or what `send` throws.
+ */
+export async function restoreMetadata(options: RestoreMetadataOptions): Promise<RestoredMetadata> {
+  const { ports, path, send } = options
+  return withMetadataDirectory(options, async (directory, { clusterId, nodeId }) => {
+    const file = quorumCheckpointFile(ports, path)
+    const { forkedAt, generations = [] } = (await file.load()) ?? {}
+    const log = directory.find(metadataTopicId, metadataPartition)
+    if (log === undefined || forkedAt === undefined) {
+      const message = `${path} has no metadata that the quorum is known to lack. Start node ${nodeId}: it stops and names this command if it has any.`
+      throw new StartFailure('INVALID_CONFIG', message)
+    }
+    const snapshots = await SnapshotFiles.open(ports, path)
+    const ownEnd = log.epochs().endOffsetFor(forkedAt.epoch, log.endOffset())
+    const forkOffset = offset(Math.min(forkedAt.endOffset, ownEnd?.endOffset ?? 0))
+    const request = {
+      clusterId,
+      common: encoded(await stateAt(log, snapshots, forkOffset)),
+      intact: encoded(await stateAt(log, snapshots, log.endOffset())),
+    }
+    const planned = await send({ ...request, validateOnly: true })
+    if (!(await options.confirm(planned))) return { ...planned, nodeId, isRestored: false }
+    const result = await send({ ...request, validateOnly: false })
+    // The leader makes the node truncate its log, but a snapshot cannot be truncated.
+    await snapshots.deleteAfter(forkOffset)
+    if (!(await file.save({ generations }))) {
+      const message = `The cluster has the metadata, but ${path} cannot be written. Repair the disk, and run the command again.`
+      throw new StartFailure('STORAGE_FAILED', message)
+    }
+    return { ...result, nodeId, isRestored: true }
+  })
+}
+
+/** Undefined if the node has deleted the records that lead to that state. */
+async function stateAt(
+  log: PartitionLog,
+  snapshots: SnapshotFiles,
+  endOffset: Offset,
+): Promise<MetadataImage | undefined> {
+  const id = (await snapshots.list()).findLast((one) => one.endOffset <= endOffset)
+  if ((id?.endOffset ?? 0) < log.startOffset()) return undefined
+  return imageAt(log, id && (await snapshots.read(id)).image, endOffset)
+}
+
+function encoded(image: MetadataImage | undefined): readonly Uint8Array[] {
+  return image === undefined ? [] : Array.from(imageRecords(image), encodeRecord)
+}
+
+type StoppedNodePorts = Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
+
+/** Opens the metadata directory of a stopped node. Throws `StartFailure`, also if the node is running. */
+async function withMetadataDirectory<T>(
+  options: { readonly ports: StoppedNodePorts; readonly path: string; readonly settings: Settings },
+  use: (directory: LogDirectory, marker: Awaited<ReturnType<typeof checkDirectory>>) => Promise<T>,
+): Promise<T> {
+  const { ports, path, settings } = options
+  const marker = await checkDirectory(ports.files, path, {})
+  return faultsAsFailures(path, async () => {
+    const directory = await LogDirectory.open({
+      ports,
+      path,
+      clusterId: marker.clusterId,
+      nodeId: marker.nodeId,
+      settings: metadataStorageSettings(settings),
+      markEachGroup: true,
+    })
+    try {
+      return await use(directory, marker)
+    } finally {
+      const fault = await directory.close()
+      if (fault !== undefined) throw fault
+    }
+  })
+}
+
+/** Replays the log from a snapshot up to `endOffset`, including records that are not known to be committed. */
+async function imageAt(
+  log: PartitionLog,
+  snapshot: MetadataImage | undefined,
+  endOffset: Offset,
+): Promise<MetadataImage> {
+  const committed = new CommittedLog(log)
+  committed.resumeFrom(snapshot)
+  committed.advance(endOffset)
+  const images = new MetadataPublisher()
+  const isDone = new AbortController()
+  const loading = loadMetadata(committed, images, isDone.signal)
+  const loaded = images.published.until(() => images.current().offset >= endOffset)
+  await Promise.race([loading, loaded])
+  isDone.abort()
+  await loading
+  return images.current()
 }

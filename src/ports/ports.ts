@@ -8,10 +8,9 @@ import { type Entropy } from './entropy.ts'
 import { type FileStore } from './file-store.ts'
 import { type KeyValueStores } from './key-value-store.ts'
 import { type Handshakes } from './security/handshakes.ts'
-import { type Passwords } from './security/passwords.ts'
 import { type Metric, type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
-import { type TokenValidator } from './security/token-validator.ts'
+import { type TokenValidator, type Passwords } from './security/authenticator.ts'
 import { type Listeners, type Transport } from './transport.ts'
 
 /** A feature adds its own ports to this interface, in the files that declare them. */

@@ -1,5 +1,9 @@
-/** A Prometheus histogram of durations. Recording a duration allocates nothing. */
+/**
+ * The Prometheus metrics that accumulate events: a histogram of durations, and a counter. Recording a duration
+ * allocates nothing.
+ */
 import { type Sample } from '../ports/telemetry.ts'
+import { present } from '../base/assert.ts'
 
 /** The upper bounds of the buckets, in ms. */
 const defaultBoundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000]
@@ -47,5 +51,27 @@ export class Histogram {
       { suffix: '_sum', labels, value: this.#totalMs / unitMs },
       { suffix: '_count', labels, value: cumulative },
     ]
+  }
+}
+
+/** A Prometheus counter with one label, whose values are fixed. Every series exists from the start, at 0. */
+export class Counter<Value extends string> {
+  readonly #label: string
+  readonly #counts: Map<Value, number>
+
+  constructor(label: string, values: readonly Value[]) {
+    this.#label = label
+    this.#counts = new Map(values.map((value) => [value, 0]))
+  }
+
+  add(value: Value, amount = 1): void {
+    this.#counts.set(value, present(this.#counts.get(value), 'a declared label value') + amount)
+  }
+
+  samples(labels: Sample['labels'] = {}): readonly Sample[] {
+    return Array.from(this.#counts, ([value, count]) => ({
+      labels: { ...labels, [this.#label]: value },
+      value: count,
+    }))
   }
 }

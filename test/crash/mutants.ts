@@ -40,7 +40,7 @@ export const crashMutants: readonly CrashMutant[] = [
   },
   {
     name: 'recovery syncs the bytes of a failed sync without writing them again',
-    file: 'src/log/storage/recovery/rewrite-groups.ts',
+    file: 'src/log/storage/recovery/recovery.ts',
     find: 'await writeAt(file, position, [bytes])',
     replacement: '',
   },

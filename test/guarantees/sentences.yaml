@@ -320,7 +320,7 @@
     - file: integration/node/disk-rollback
       title: nothing is lost if the nodes start in the order %s
       mutant:
-        - 'cluster/controller/core/election/eligible.ts'
+        - 'cluster/controller/core/election/election.ts'
         - '.filter(election.isVerified)'
         - ''
 
@@ -452,7 +452,7 @@
       title: 'is reported: $name'
       case: erasure
       mutant:
-        - cluster/health/core/erasure-health.ts
+        - cluster/health/core/duty-report.ts
         - ageMs > delayMs
         - 'false'
     - file: e2e/erasure
@@ -514,7 +514,7 @@
     - file: integration/log/broker/idempotence
       title: a flood of producers is throttled, other clients keep writing, and every acknowledged batch is deduplicated after a failover
       mutant:
-        - log/partitions/core/producer-admission.ts
+        - log/partitions/core/producer-eviction.ts
         - if (usedCount < countMax / 2) continue
         - continue
     - file: integration/features/tiered-storage/tiered/leaders
@@ -535,7 +535,7 @@
     - file: integration/client/delivery
       title: no leader is elected without a controller majority, and writes resume with one
       mutant:
-        - cluster/controller/core/cluster/fence-unresponsive.ts
+        - cluster/controller/core/cluster/fencing.ts
         - broker?.epoch === brokerEpoch && !broker.isFenced
         - 'false'
     - file: integration/node/disk-rollback
@@ -567,13 +567,13 @@
     - file: integration/node/disk-rollback
       title: of three brokers whose sessions expire together, any two recover without broker %i
       mutant:
-        - cluster/controller/core/election/eligible.ts
+        - cluster/controller/core/election/election.ts
         - members.length > 1
         - members.length > 2
     - file: integration/node/disk-rollback
       title: waits after a crash, names the replica, and continues on request
       mutant:
-        - cluster/controller/core/election/eligible.ts
+        - cluster/controller/core/election/election.ts
         - members.length > 1
         - members.length > 0
 

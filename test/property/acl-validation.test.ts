@@ -4,7 +4,7 @@
  */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { validateAcl } from '../../src/cluster/controller/core/security/validate-acl.ts'
+import { validateAcl } from '../../src/cluster/controller/core/security/acls.ts'
 import { validateTopicName } from '../../src/protocol/core/api/topic-name.ts'
 import { parseNames, rejectUnmatchable } from '../../src/features/mirrors/core/names.ts'
 import {

@@ -23,9 +23,9 @@ import {
   sealFiltered,
   filterBatch,
   type BatchEnds,
+  TransactionCleaning,
 } from '../../src/log/partitions/core/compaction.ts'
 import { OffsetMap } from '../../src/log/partitions/core/offset-map.ts'
-import { TransactionCleaning } from '../../src/log/partitions/core/transaction-cleaning.ts'
 
 interface PlannedRecord {
   readonly key: number | undefined

@@ -6,7 +6,7 @@
 import { expect, test } from 'vitest'
 import { type Random, seededRandom } from '../../src/base/random.ts'
 import { type TopicPartitions } from '../../src/log/coordinators/core/assignor/assignor.ts'
-import { decideConsumerGroupHeartbeat } from '../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../src/log/coordinators/core/group/consumer/consumer-rules.ts'
 import { decideRemoveMember } from '../../src/log/coordinators/core/group/group-admin.ts'
 import { consumerGroupState } from '../../src/log/coordinators/core/group/consumer/consumer-group.ts'
 import { GroupStateMachine } from '../../src/log/coordinators/core/group/group-state-machine.ts'

@@ -4,7 +4,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../src/base/id.ts'
-import { planHighWatermark } from '../../src/cluster/raft/core/high-watermark.ts'
+import { planHighWatermark } from '../../src/cluster/raft/core/roles/leader.ts'
 import { EpochHistory } from '../../src/protocol/core/record/epoch-history.ts'
 import { votersUpTo } from '../unit/cluster/raft/core/raft-fixture.ts'
 

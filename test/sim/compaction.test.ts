@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { StorageFault } from '../../src/ports/fault.ts'
-import { type CompactionTask } from '../../src/log/storage/maintenance/compaction-task.ts'
+import { type CompactionTask } from '../../src/log/storage/maintenance/cleaner.ts'
 import { type LogDirectory } from '../../src/log/storage/log-directory.ts'
 import { type PartitionLog } from '../../src/log/storage/partition-log.ts'
 import {

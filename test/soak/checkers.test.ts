@@ -1,7 +1,7 @@
 /** Shows that each checker of the soak test accepts a correct history, and fails on each kind of wrong one. */
 import { describe, expect, test } from 'vitest'
 import { type Extent, extentRow } from '../../src/log/storage/table/extent.ts'
-import { contentsRow } from '../../src/log/storage/table/file-contents.ts'
+import { contentsRow } from '../../src/log/storage/table/rows.ts'
 import { compareContents } from './checkers/cluster-contents.ts'
 import { CompactedTable, type KeyedRecord } from './checkers/compacted-table.ts'
 import { evaluateGrowth } from './checkers/growth.ts'

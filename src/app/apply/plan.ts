@@ -4,7 +4,7 @@ import { type DescribeResourcesResponse } from '../../protocol/core/api/describe
 import { jsonKeyOrderKey } from '../../config/json-key-order.ts'
 import { originsKey } from '../../config/record-origins.ts'
 import { markerSettingOf } from '../../config/effective-config.ts'
-import { validateAcl } from '../../cluster/controller/core/security/validate-acl.ts'
+import { validateAcl } from '../../cluster/controller/core/security/acls.ts'
 import { type GroupFacts } from '../../cluster/ownership/core/evidence.ts'
 import { deadLetterKey } from '../../cluster/ownership/core/names.ts'
 import { TopicOwnership } from '../../cluster/ownership/core/topic-ownership.ts'

@@ -12,14 +12,16 @@ import {
 } from '../../protocol/grpc/auth/client-authenticator.ts'
 import { TokenAuthenticator } from '../../protocol/grpc/auth/token-authenticator.ts'
 import { GrpcTransport } from '../../protocol/grpc/client/transport.ts'
-import { keepFreedMemory } from '../../host/system/memory/freed-memory.ts'
 import { useNativeCrc32c } from '../../host/system/native-crc32c.ts'
 import { nodeDiagnostics } from '../../host/system/node-diagnostics.ts'
 import { systemClock } from '../../host/system/system-clock.ts'
 import { systemEntropy } from '../../host/system/system-entropy.ts'
 import { systemPasswords } from '../../host/system/security/system-passwords.ts'
-import { countReceivedBytes } from '../../host/system/memory/minor-gc.ts'
-import { markUntransferable } from '../../host/system/memory/untransferable.ts'
+import {
+  countReceivedBytes,
+  keepFreedMemory,
+  markUntransferable,
+} from '../../host/system/memory/minor-gc.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { withOptionChecks } from '../../client/admin/admin-options.ts'
 import { type Admin } from '../../client/admin/admin.ts'

@@ -15,9 +15,11 @@ import { StartFailure } from '../../node/start-failure.ts'
 import { type Metric, type Telemetry } from '../../ports/telemetry.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type BrokerCommand, type BrokerReport } from './additional-broker.ts'
-import { planAdditionalBrokers } from './additional-broker-settings.ts'
 import { HangDetector, heartbeatMs } from './hang-detector.ts'
 import { type SystemNode } from './system-node.ts'
+import { listenerNameOf } from '../../base/listener-name.ts'
+import { processIdStep } from '../../cluster/metadata/core/hosts.ts'
+import { pathsOf } from '../../node/directories.ts'
 
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const program = fileURLToPath(new URL(`../server/main.${extension}`, import.meta.url))
@@ -25,6 +27,9 @@ const program = fileURLToPath(new URL(`../server/main.${extension}`, import.meta
 /** The restart backoff doubles from `first` to `last`, and resets once a process has run for `last`. */
 const backoffMs = { first: 500, last: 30_000 } as const
 const metricsTimeoutMs = 2000
+
+const idMax = 0x7fffffff
+const portMax = 65_535
 
 /** Supervises the additional brokers of one node. There are none with `broker.processes=1`. */
 export class BrokerSupervisor {
@@ -214,4 +219,59 @@ class BrokerProcess {
       this.send({ type: 'metrics' })
     })
   }
+}
+
+/**
+ * Derives the settings of a node's additional brokers (`broker.processes`) from its own: IDs, ports and directories.
+ *
+ * The settings of every broker except the first. Empty without the broker role. Throws `StartFailure`.
+ */
+export function planAdditionalBrokers(settings: Settings): readonly Settings[] {
+  const count = settings['process.roles'].includes('broker') ? settings['broker.processes'] : 1
+  if (count > 1 && settings['broker.host.id'] !== -1)
+    throw invalid('applies only to the first node of a host: omit either it or broker.host.id')
+  return Array.from({ length: count - 1 }, (_, index) => settingsFor(settings, index + 1))
+}
+
+function settingsFor(settings: Settings, rank: number): Settings {
+  const id = settings['node.id'] + processIdStep * rank
+  if (id > idMax) throw invalid(`would give a broker the ID ${id}: choose a smaller node.id`)
+  const step = settings['broker.processes.port.step']
+  const shifted = (listeners: readonly string[]): readonly string[] =>
+    listeners
+      .filter(
+        (listener) => !settings['controller.listener.names'].includes(listenerNameOf(listener)),
+      )
+      .map((listener) =>
+        withPort(listener, (port) => (step === 0 || port === 0 ? 0 : port + step * rank)),
+      )
+  // Nest inside the node's directories, because each of those may be a mount point.
+  const inside = (path: string): string => `${path}/broker-${id}`
+  const { data, metadata } = pathsOf(settings)
+  return {
+    ...settings,
+    'node.id': id,
+    'process.roles': ['broker'],
+    'broker.processes': 1,
+    'broker.host.id': settings['node.id'],
+    listeners: shifted(settings.listeners),
+    'advertised.listeners': shifted(settings['advertised.listeners']),
+    'http.listener': '',
+    'log.dirs': data.map(inside),
+    'metadata.log.dir': inside(metadata),
+  }
+}
+
+function withPort(listener: string, portOf: (port: number) => number): string {
+  return listener.trim().replace(/\d+$/, (text) => {
+    const port = portOf(Number(text))
+    if (port <= portMax) return String(port)
+    throw invalid(
+      `would give a broker the port ${port}: choose a smaller broker.processes.port.step`,
+    )
+  })
+}
+
+function invalid(why: string): StartFailure {
+  return new StartFailure('INVALID_CONFIG', `Setting broker.processes ${why}.`)
 }

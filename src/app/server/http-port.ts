@@ -6,17 +6,21 @@
 import { randomBytes, randomInt, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { present } from '../../base/assert.ts'
-import { isLoopbackHost, parseHostPort } from '../../base/listener-name.ts'
-import { type Settings } from '../../config/settings.ts'
+import { isLoopbackHost, parseHostPort, listenerNameOf } from '../../base/listener-name.ts'
+import { type Settings, settings as settingTable } from '../../config/settings.ts'
 import { anonymousRules, isOpenScrape } from '../../protocol/http/core/admission.ts'
 import { type HttpListener, openHttpListener } from '../../protocol/http/http-listener.ts'
 import { requestInfoOf } from '../../protocol/http/request-info.ts'
 import { StartFailure } from '../../node/start-failure.ts'
 import { type Web } from '../web/web.ts'
 import { type BrokerSupervisor } from './broker-supervisor.ts'
-import { watchHeapSecrets } from './heap-secrets.ts'
 import { httpProtection } from './http-protection.ts'
 import { type SystemNode } from './system-node.ts'
+import { type ApiName } from '../../protocol/core/api/apis.ts'
+import { protocolOf } from '../../config/security-protocol.ts'
+import { isSecret } from '../../config/value.ts'
+import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
+import { nodeFeatures } from '../../features/node.ts'
 
 const starting = 'This node is loading its log directories.'
 /**
@@ -24,6 +28,8 @@ const starting = 'This node is loading its log directories.'
  * startup. Every status poll queries all brokers, so the jitter keeps brokers that started together from polling at once.
  */
 const historyAfterMs = { min: 40_000, max: 60_000 } as const
+
+const userCredentials = 'the credentials of users'
 
 export class HttpPort {
   readonly #host: string
@@ -151,4 +157,51 @@ export class HttpPort {
 
 function newKey(): string {
   return randomBytes(18).toString('base64url')
+}
+
+/** Requests that carry credentials, even if they are rejected and never reach the metadata. */
+const secretRequests: Readonly<Partial<Record<ApiName, string>>> = {
+  ...nodeFeatures.reduce((all, feature) => ({ ...all, ...feature.secretRequests }), {}),
+  'alter-users': userCredentials,
+}
+
+/**
+ * Decides whether the heap of this process may contain a secret, in which case `/debug/heap` is denied to every caller.
+ * Once a secret may have entered the process, the result holds until a restart, because nothing proves that it has been
+ * collected.
+ *
+ * Returns a function that names the kind of secret that the heap may contain, if any.
+ */
+function watchHeapSecrets(
+  { node, settings }: SystemNode,
+  signal: AbortSignal,
+): () => string | undefined {
+  const { metadata } = node.internals()
+  let found = secretInSettings(settings)
+  const check = (): boolean => {
+    found ??= secretInMetadata(metadata.current())
+    return found !== undefined
+  }
+  metadata.published.until(check, { signal }).catch(() => undefined)
+  return () => {
+    check()
+    return found ?? Object.entries(secretRequests).find(([api]) => node.hasReceived(api))?.[1]
+  }
+}
+
+function secretInSettings(settings: Settings): string | undefined {
+  const values: Readonly<Record<string, unknown>> = settings
+  const names = settings.listeners.map(listenerNameOf)
+  const isSecured =
+    settings['authorizer.class.name'] !== '' ||
+    names.some((name) => protocolOf(settings, name) !== 'PLAINTEXT') ||
+    Object.entries(settingTable).some(([key, setting]) => isSecret(setting) && values[key] !== '')
+  if (isSecured) return 'passwords or private keys'
+  if (!settings['http.records.enable']) return 'records, which http.records.enable=false hides'
+  return nodeFeatures.flatMap((feature) => feature.secretInSettings?.(settings) ?? [])[0]
+}
+
+function secretInMetadata({ mirrors, users }: MetadataImage): string | undefined {
+  if (mirrors.sources.size > 0) return 'the credentials of a mirror'
+  return users.size > 0 ? userCredentials : undefined
 }

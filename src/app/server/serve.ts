@@ -8,8 +8,7 @@ import { planMemory, sizedSettings } from '../../config/memory-plan.ts'
 import { allowReadsIntoMessages } from '../../host/system/sockets/direct-reads.ts'
 import { memoryLimits } from '../../host/system/memory/memory-limits.ts'
 import { type Settings } from '../../config/settings.ts'
-import { type Node } from '../../node/node.ts'
-import { type NodeStatus } from '../../node/node-status.ts'
+import { type Node, type NodeStatus } from '../../node/node.ts'
 import { shutdownMsMax } from '../../node/shutdown-deadline.ts'
 import { StartFailure } from '../../node/start-failure.ts'
 import { type Endpoint } from '../../protocol/core/api/endpoint.ts'
@@ -17,11 +16,13 @@ import { type Telemetry } from '../../ports/telemetry.ts'
 import { readConfig, type LoadedConfig } from '../config/read-config.ts'
 import { BrokerSupervisor } from './broker-supervisor.ts'
 import { exitNow, killProcess } from './exit-now.ts'
-import { logFastPaths } from './fast-paths.ts'
 import { isHeapSmall } from './heap-size.ts'
 import { HttpPort } from './http-port.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
+import { usesFastPath } from '../../protocol/grpc/fast-path/grpc-version.ts'
+import { hasDirectIo } from '../../host/system/files/direct-io.ts'
+import { isTestedNode, testedNodeMajor } from '../../host/system/node-version.ts'
 
 /** The exit status after a bug or the loss of the node's storage. */
 const failedStatus = 70
@@ -204,4 +205,18 @@ function statusOf(node: Node | undefined): NodeStatus | string {
   } catch (cause) {
     return String(cause)
   }
+}
+
+/** Logs at startup which of the optional fast paths a node uses. Each has a slower fallback. */
+function logFastPaths(settings: Settings, telemetry: Telemetry): void {
+  const installed = process.versions.node
+  telemetry.log('info', 'fast-paths-selected', {
+    nodejs: installed,
+    sockets: isTestedNode,
+    grpc: usesFastPath,
+    v8Flags: isTestedNode,
+    directIo: hasDirectIo && settings['log.direct.io.enable'],
+  })
+  if (!isTestedNode)
+    telemetry.log('warn', 'nodejs-version-untested', { installed, tested: testedNodeMajor })
 }

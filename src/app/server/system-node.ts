@@ -10,9 +10,11 @@ import { Node } from '../../node/node.ts'
 import { StartFailure } from '../../node/start-failure.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
-import { writeMetaProperties } from './meta-properties.ts'
 import { type OpenedListener, systemPorts } from './system-ports.ts'
 import { nodeFeatures } from '../../features/node.ts'
+import { readFile, writeFile } from 'node:fs/promises'
+import { pathsOf } from '../../node/directories.ts'
+import { readMarker } from '../../log/storage/directory/marker.ts'
 
 /** The node's logger: JSON lines, or human-readable lines on a terminal. */
 export async function nodeTelemetry(settings: Settings): Promise<Telemetry> {
@@ -89,4 +91,33 @@ export async function startSystemNode(
   await writeMetaProperties(ports, settings)
   const clock = listeners[0]?.listen.clock ?? ports.clock
   return { node, settings, ports: { ...ports, clock }, listeners }
+}
+
+/**
+ * Writes Kafka's `meta.properties` into a controller's metadata directory, where `kafka-metadata-quorum add-controller`
+ * looks for the directory ID. Sluice never reads the file. It is derived from `sluice.properties` at every start, so it
+ * needs no sync, and a failure to write it does not stop the node.
+ *
+ * Call only while the node holds the lock of its metadata directory.
+ */
+async function writeMetaProperties(
+  { files, telemetry }: Pick<Ports, 'files' | 'telemetry'>,
+  settings: Settings,
+): Promise<void> {
+  if (!settings['process.roles'].includes('controller')) return
+  const directory = pathsOf(settings).metadata
+  const path = `${directory}/meta.properties`
+  try {
+    const { clusterId, nodeId, directoryId } = await readMarker(files, directory)
+    const text = `# For Kafka's tools. Sluice does not read this file.
+version=1
+cluster.id=${clusterId}
+node.id=${nodeId}
+directory.id=${directoryId}
+`
+    if ((await readFile(path, 'utf8').catch(() => '')) !== text)
+      await writeFile(path, text, { mode: 0o600 })
+  } catch (cause) {
+    telemetry.log('warn', 'meta-properties-not-written', { path, why: String(cause) })
+  }
 }

@@ -21,10 +21,14 @@ import { systemFileStore } from '../../host/system/files/system-file-store.ts'
 import { auditTopic } from '../../node/client/audit-topic.ts'
 import { partitionLeaders } from '../../node/client/partition-leader-client.ts'
 import { type Ports } from '../../ports/ports.ts'
-import { type Telemetry } from '../../ports/telemetry.ts'
+import { type Telemetry, type Metric, metric } from '../../ports/telemetry.ts'
 import { type ListenOptions } from '../../ports/transport.ts'
-import { HostMetrics } from './host-metrics.ts'
 import { hostPorts } from '../../features/host.ts'
+import { packageVersion } from '../../host/system/package-version.ts'
+import { pathsOf } from '../../node/directories.ts'
+import { Histogram } from '../../runtime/histogram.ts'
+
+const syncBoundsMs = [0.25, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000]
 
 /** An open listener and its TLS configuration. */
 export interface OpenedListener {
@@ -94,5 +98,39 @@ export function systemPorts(
     ...hostPorts.reduce((all, portsOf) => ({ ...all, ...portsOf(nodeSettings, clock) }), {}),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),
     tokens: new JwtValidator(nodeSettings, { clock, telemetry }),
+  }
+}
+
+/** The metrics that a real node's ports record: sync latency by directory, and event-loop delay. */
+class HostMetrics {
+  readonly eventLoopDelay = new Histogram()
+  /** By directory, longest path first, because the metadata directory may be inside a log directory. */
+  readonly #syncLatency: readonly (readonly [string, Histogram])[]
+  /** Read at startup, because an upgrade replaces package.json before the node restarts. */
+  readonly #version = packageVersion()
+
+  constructor(settings: Settings) {
+    const { data, metadata } = pathsOf(settings)
+    this.#syncLatency = [...data, metadata]
+      .toSorted((left, right) => right.length - left.length)
+      .map((directory) => [directory, new Histogram(syncBoundsMs)])
+  }
+
+  /** Returns undefined for a file outside the node's directories. */
+  readonly syncLatencyOf = (file: string): Histogram | undefined =>
+    this.#syncLatency.find(([directory]) => file.startsWith(`${directory}/`))?.[1]
+
+  metrics(): readonly Metric[] {
+    const labels = { version: this.#version, nodejs_version: process.versions.node }
+    return [
+      metric('sluice_build_info', [{ labels, value: 1 }]),
+      metric('sluice_event_loop_delay_seconds', this.eventLoopDelay.samples('seconds')),
+      metric(
+        'sluice_disk_sync_duration_seconds',
+        this.#syncLatency.flatMap(([directory, histogram]) =>
+          histogram.samples('seconds', { directory }),
+        ),
+      ),
+    ]
   }
 }

@@ -8,7 +8,7 @@ import {
   type ScramMechanism,
   scramMechanisms,
 } from '../../protocol/core/security/scram.ts'
-import { type Passwords } from '../../ports/security/passwords.ts'
+import { type Passwords } from '../../ports/security/authenticator.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'

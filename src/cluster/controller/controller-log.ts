@@ -10,7 +10,6 @@ import { type Notifier } from '../../runtime/notifier.ts'
 import { type LeaderLog } from '../../log/state-machine/leader-log.ts'
 import { type LeaderSeekers } from '../raft/leader-seekers.ts'
 import { type QuorumCheckpointer } from '../raft/quorum-checkpointer.ts'
-import { notController } from './not-controller.ts'
 
 /** The metadata log, as the controller sees it. */
 export interface ControllerLog {
@@ -68,4 +67,20 @@ export function metadataLog(quorum: ControllerLog, epoch: Epoch): LeaderLog {
         : { ok: true, ...proposed }
     },
   }
+}
+
+/**
+ * Builds the NOT_CONTROLLER error of a node that is not the active controller. The message names the active controller,
+ * if it is known.
+ */
+export function notController(log: {
+  readonly leadership: () => { readonly leaderId?: NodeId }
+}): Rejection {
+  const { leaderId } = log.leadership()
+  return reject(
+    'NOT_CONTROLLER',
+    leaderId === undefined
+      ? 'This node is not the active controller, and none is known yet: try again shortly.'
+      : `This node is not the active controller: send the request to node ${leaderId}.`,
+  )
 }

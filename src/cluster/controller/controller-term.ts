@@ -13,8 +13,7 @@ import { type MetadataRecord } from '../metadata/core/records/record.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { LeaderTerm } from '../../log/state-machine/leader-term.ts'
-import { metadataLog, type ControllerLog } from './controller-log.ts'
-import { notController } from './not-controller.ts'
+import { metadataLog, type ControllerLog, notController } from './controller-log.ts'
 
 export interface ControllerTermOptions {
   readonly epoch: Epoch

@@ -38,14 +38,13 @@ import { CommittedLog, type CommittedReader } from './committed-log.ts'
 import { HungVoters } from './hung-voters.ts'
 import { IncomingRequests } from './incoming-requests.ts'
 import { LeaderSeekers } from './leader-seekers.ts'
-import { PendingProposals, type Proposed } from './pending-proposals.ts'
 import { QuorumChannels, type QuorumRejection, type RequestResult } from './quorum-channels.ts'
 import { ReadyPerformer } from './ready-performer.ts'
 import { checkStart, readStart, type StartState, type QuorumMember } from './read-start.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
-import { DeadlineTimer } from './deadline-timer.ts'
 import { QuorumCheckpointer } from './quorum-checkpointer.ts'
+import { type Clock, type Timer } from '../../ports/clock.ts'
 
 /** The APIs that a quorum node serves. */
 export type QuorumApi = HandledBy<'voter' | 'quorum-leader'>
@@ -93,6 +92,11 @@ interface QueuedReady {
 const readyCountMax = 100_000
 /** How long the directory may take to report that a fault was caused by a full disk. */
 const fullNoticeMs = 200
+
+const bytesMax = 16 * 1024 * 1024
+
+/** The minimum delay, so that an idle node never spins. */
+const pauseMsMin = 1
 
 /**
  * A member of the metadata quorum: a voter if its node ID and directory ID are in the voter set, otherwise an observer.
@@ -559,5 +563,103 @@ export class Quorum {
     const log = { highWatermark, logStartOffset, ...(snapshot && { snapshot }) }
     const replicas = { ...described, voters: this.#hung.voters() }
     return { ok: true, value: { leaderId, epoch: leader.epoch, ...log, ...replicas } }
+  }
+}
+
+/** An appended batch and its outcome. */
+interface Proposed {
+  /** The offset of the first record. */
+  readonly baseOffset: Offset
+  /**
+   * True if the batch is committed. False if the outcome is unknown, because this node lost leadership or its storage
+   * failed.
+   */
+  readonly committed: Promise<boolean>
+}
+
+interface PendingProposal {
+  readonly epoch: Epoch
+  readonly endOffset: Offset
+  readonly bytes: number
+  readonly resolve: (isCommitted: boolean) => void
+}
+
+/**
+ * Tracks the batches that this leader has appended but not yet committed. A batch is committed when the high watermark
+ * passes it in the epoch that appended it. If leadership ends first, the outcome is unknown: the next leader may or may
+ * not commit it.
+ */
+class PendingProposals {
+  #pending: PendingProposal[] = []
+  #bytes = 0
+
+  hasCapacity(): boolean {
+    return this.#bytes < bytesMax
+  }
+
+  /** Resolves to true once the batch is committed, or to false if its outcome is unknown. */
+  async add(batch: {
+    readonly epoch: Epoch
+    readonly endOffset: Offset
+    readonly bytes: number
+  }): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#pending.push({ ...batch, resolve })
+      this.#bytes += batch.bytes
+    })
+  }
+
+  /** Resolves the proposals that are now committed or whose epoch has ended. */
+  complete(highWatermark: Offset, leads: (epoch: Epoch) => boolean): void {
+    for (let first = this.#pending[0]; first !== undefined; first = this.#pending[0]) {
+      const isLeader = leads(first.epoch)
+      if (isLeader && first.endOffset > highWatermark) return
+      this.#pending.shift()
+      this.#bytes -= first.bytes
+      first.resolve(isLeader)
+    }
+  }
+
+  /** Resolves all proposals as unknown. */
+  abandon(): void {
+    for (const { resolve } of this.#pending) resolve(false)
+    this.#pending = []
+    this.#bytes = 0
+  }
+}
+
+/**
+ * A single timer for the Raft state machine's next deadline. Deadlines mostly move later, since each fetch extends the
+ * fetch timeout. A timer that is now too early is therefore left alone: it fires, finds nothing due, and is set again.
+ * That costs about one timer per second instead of one per event.
+ */
+class DeadlineTimer {
+  readonly #clock: Clock
+  readonly #wake: () => void
+  #armed: { readonly atMs: number; readonly timer: Timer } | undefined
+  #isClosed = false
+
+  constructor(clock: Clock, wake: () => void) {
+    this.#clock = clock
+    this.#wake = wake
+  }
+
+  /** Sets the next deadline. `Infinity` means that there is none. */
+  at(atMs: number): void {
+    if (this.#isClosed || atMs === Infinity) return
+    if (this.#armed !== undefined && this.#armed.atMs <= atMs) return
+    this.#armed?.timer.cancel()
+    const delayMs = Math.max(pauseMsMin, atMs - this.#clock.nowMs())
+    const timer = this.#clock.after(delayMs, () => {
+      this.#armed = undefined
+      if (!this.#isClosed) this.#wake()
+    })
+    this.#armed = { atMs, timer }
+  }
+
+  /** Cancels the timer permanently. */
+  close(): void {
+    this.#isClosed = true
+    this.#armed?.timer.cancel()
   }
 }

@@ -12,7 +12,7 @@ import {
   msToSnapshot,
   type SinceSnapshot,
   type SnapshotLimits,
-} from './core/snapshot-policy.ts'
+} from './core/snapshots.ts'
 import { maxTimestampMs } from '../../protocol/core/record/batch-header.ts'
 import { type SnapshotId } from '../../protocol/core/api/quorum.ts'
 import { type Settings } from '../../config/settings.ts'

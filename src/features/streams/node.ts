@@ -2,7 +2,7 @@
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { streamsService } from './broker/streams-service.ts'
 import { StreamsGroups } from './broker/streams-groups.ts'
-import { rejectHeartbeatInterval } from '../../cluster/controller/core/config/group.ts'
+import { rejectHeartbeatInterval } from '../../cluster/controller/core/config/alter.ts'
 
 export const streams: NodeFeature = {
   controller: {

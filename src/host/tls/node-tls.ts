@@ -13,18 +13,22 @@ import { settingOfListener } from '../../config/settings/listener-settings.ts'
 import { isEncrypted, protocolOf } from '../../config/security-protocol.ts'
 import { type SettingKey, type Settings } from '../../config/settings.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { Metric, Telemetry } from '../../ports/telemetry.ts'
+import { type Metric, type Telemetry, metric } from '../../ports/telemetry.ts'
 import { type CheckedListener } from './certificate-checks.ts'
-import { certificateMetric } from './certificate-metrics.ts'
 import type { ClientTls } from './client-handshake.ts'
 import {
   type AllowedTls,
   type CertificateOptions,
   Certificates,
   type CertificateSource,
+  type CurrentCertificates,
+  type LoadedCertificates,
 } from './certificates.ts'
 import type { ServerTls } from './tls-acceptor.ts'
 import { CertificateError } from './keystore.ts'
+import { X509Certificate } from 'node:crypto'
+import { pemPartsOf } from '../../protocol/core/certificate/pem.ts'
+import { type BrokerHealth } from '../../protocol/core/api/health.ts'
 
 /** The TLS options for a node's incoming and outgoing connections. */
 export interface NodeTls {
@@ -204,4 +208,51 @@ function openSslName(suite: string): string {
     .replace(/AES_(\d+)_(CBC_)?/, 'AES$1_')
     .replace(/(POLY1305)_SHA256$/, '$1')
     .replaceAll('_', '-')
+}
+
+/** The earliest expiry in each store, in seconds since the Unix epoch. Infinity for an empty store. */
+type Expiries = Readonly<Record<'keystore' | 'truststore', number>>
+
+const parsed = new WeakMap<LoadedCertificates, Expiries>()
+
+/** Reports when the certificates of a node's listeners expire. */
+function certificateMetric(byListener: ReadonlyMap<string, CurrentCertificates>): Metric {
+  return metric('sluice_certificate_expiry_timestamp_seconds', samplesOf(byListener))
+}
+
+function samplesOf(byListener: ReadonlyMap<string, CurrentCertificates>): readonly {
+  readonly labels: { readonly listener: string; readonly store: string }
+  readonly value: number
+}[] {
+  return [...byListener].flatMap(([listener, certificates]) =>
+    Object.entries(expiriesOf(certificates.current()))
+      .filter(([, value]) => Number.isFinite(value))
+      .map(([store, value]) => ({ labels: { listener, store }, value })),
+  )
+}
+
+export function firstExpiryOf(
+  byListener: ReadonlyMap<string, CurrentCertificates>,
+  wallMs: number,
+): BrokerHealth['certificate'] {
+  const [first] = samplesOf(byListener).toSorted((one, other) => one.value - other.value)
+  return (
+    first && { ...first.labels, remainingMs: Math.max(0, Math.floor(first.value * 1000 - wallMs)) }
+  )
+}
+
+function expiriesOf(loaded: LoadedCertificates): Expiries {
+  const { cert = '', ca = [] } = loaded.pem
+  return parsed.getOrInsertComputed(loaded, () => ({
+    keystore: Math.min(...pemPartsOf(cert).certificates.map(expiryOf)),
+    truststore: Math.min(...ca.map(expiryOf)),
+  }))
+}
+
+function expiryOf(pem: string): number {
+  try {
+    return new X509Certificate(pem).validToDate.getTime() / 1000
+  } catch {
+    return Infinity // Node's TLS also skips a CA certificate that it cannot parse.
+  }
 }

@@ -7,7 +7,7 @@ import { type Hello } from '../../protocol/core/api/hello.ts'
 import { dynamicSetting, type NodeConfigContext } from '../../config/effective-config.ts'
 import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
 import { type Endpoint } from '../../protocol/core/api/endpoint.ts'
-import { type Settings } from '../../config/settings.ts'
+import { type Settings, type SettingKey } from '../../config/settings.ts'
 import { hasFollowerReads } from '../../config/settings/replication-settings.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
@@ -17,7 +17,10 @@ import { Partitions } from '../partitions/partitions.ts'
 import { ProducerMaintenance } from '../partitions/producer-maintenance.ts'
 import { Purgatory } from '../partitions/purgatory.ts'
 import { StorageFailureHandler } from '../partitions/storage-failure-handler.ts'
-import { TransactionVerifier } from '../partitions/transaction-verifier.ts'
+import {
+  TransactionVerifier,
+  type AddPartitionsToTransaction,
+} from '../partitions/transaction-verifier.ts'
 import { TimestampLookup } from '../partitions/timestamp-lookup.ts'
 import { WritePolicies } from '../partitions/write-policies.ts'
 import { type Ports } from '../../ports/ports.ts'
@@ -29,20 +32,16 @@ import { SteadyTime } from '../../runtime/steady-time.ts'
 import { TimerWheel } from '../../runtime/timer-wheel.ts'
 import { type HungOperation } from '../../runtime/disk-hang.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
-import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
-import { LeaderCalls } from '../state-machine/leader-calls.ts'
+import { LeaderCalls, type LeaderLookup } from '../state-machine/leader-calls.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
-import { currentSetting } from './current-setting.ts'
 import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
 import { PendingDeletions } from './pending-deletions.ts'
 import { FollowedRequests } from './followed-requests.ts'
 import { NewLeaders } from './new-leaders.ts'
-import { ConfigFreshness } from './config-freshness.ts'
 import { type ForwardDeps } from './handlers/forward.ts'
 import { NodeConnection } from './node-connection.ts'
 import { ReplicationQuotaManager } from '../replication/replication-quota-manager.ts'
 import { AlterPartitionManager } from '../replication/alter-partition-manager.ts'
-import { addPartitionsToTransaction } from './add-partitions.ts'
 import { PeerConnections } from './peer-connections.ts'
 import { Peers } from './peers.ts'
 import { ProducerIdManager } from './producer-id-manager.ts'
@@ -58,11 +57,18 @@ import { type DiskSample } from '../../protocol/core/api/demotion.ts'
 import { type ProbedDirectory } from './health/disk-prober.ts'
 import { type ClientUsage } from '../../cluster/access/core/client-usage.ts'
 import { BrokerServices } from './broker-services.ts'
-import { RetentionPlanner } from './retention-planner.ts'
+import { RetentionPlanner, ConfigFreshness } from './retention-planner.ts'
 import { type StateMachine } from '../state-machine/core/state-machine.ts'
 import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
 import { CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 import { stateMachineLog } from '../partitions/state-machine-log.ts'
+import { reject, type Outcome } from '../../protocol/core/api/error-code.ts'
+import { transactionsTopic } from '../../protocol/core/api/internal-topics.ts'
+import {
+  type AddPartitionsToTransactionRequest,
+  type AddPartitionsToTransactionResponse,
+} from '../../protocol/core/api/transactions.ts'
+import { coordinatorPartition } from '../coordinators/core/coordinator-partition.ts'
 
 export interface BrokerOptions {
   readonly ports: Ports
@@ -164,6 +170,8 @@ const diskReadCountMax = 10_000
 /** As many as the controller connection holds. */
 const forwardedCountMax = 4096
 const wheelSlotMs = 10
+
+const attemptTimeoutMs = 5000
 
 /** Constructs the components without starting them. */
 export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
@@ -451,4 +459,55 @@ export function coordinate<M extends StateMachine<R>, R>(
     coordinator.host(stateMachineLog(deps, hosted))
   })
   return coordinator
+}
+
+interface AddPartitionsDeps {
+  readonly metadata: Pick<MetadataPublisher, 'current'>
+  readonly leaderCalls: LeaderCalls
+}
+
+/**
+ * Sends AddPartitionsToTxn to a producer's transaction coordinator on the producer's behalf (KIP-890). Returns the
+ * coordinator's response, or a retriable error at the deadline.
+ */
+async function addPartitionsToTransaction(
+  { metadata, leaderCalls }: AddPartitionsDeps,
+  request: AddPartitionsToTransactionRequest,
+  deadlineAtMs: number,
+): Promise<Outcome<AddPartitionsToTransactionResponse>> {
+  const name = `“${request.transactionalId}”`
+  const topicId = metadata.current().topicIds.get(transactionsTopic)
+  if (topicId === undefined)
+    return reject(
+      'INVALID_PRODUCER_ID_MAPPING',
+      `no producer has initialized the transactional ID ${name}`,
+    )
+  const coordinator: LeaderLookup = () => {
+    const partitions = metadata.current().topics.get(topicId)?.partitions
+    return partitions?.[coordinatorPartition(request.transactionalId, partitions.length)]?.leader
+  }
+  const call = { api: 'add-partitions-to-transaction', request } as const
+  return (
+    (await leaderCalls.call(coordinator, () => call, { deadlineAtMs, attemptTimeoutMs })) ??
+    reject('COORDINATOR_NOT_AVAILABLE', `the coordinator of ${name} did not respond`)
+  )
+}
+
+/**
+ * Returns a function that returns a dynamic setting's value in the latest metadata image. It resolves the setting once
+ * per change of the configuration, since handlers need it in every request.
+ */
+function currentSetting<K extends SettingKey>(
+  metadata: MetadataPublisher,
+  nodeConfig: NodeConfigContext,
+  key: K,
+): () => Settings[K] {
+  let { configs } = metadata.current()
+  let value = dynamicSetting(metadata.current(), nodeConfig, key)
+  return () => {
+    const image = metadata.current()
+    if (image.configs !== configs) value = dynamicSetting(image, nodeConfig, key)
+    configs = image.configs
+    return value
+  }
 }

@@ -39,7 +39,7 @@ import { groupConfig } from '../../config/settings/group-settings.ts'
 import { PeerMetadata } from './health/peer-metadata.ts'
 import { HealthReporter } from './health/health-reporter.ts'
 import { ErasureManager } from './erasure-manager.ts'
-import { type ErasureState } from '../../cluster/health/core/erasure-health.ts'
+import { type ErasureState } from '../../cluster/health/core/duty-report.ts'
 import { type WritePolicySource } from '../partitions/write-policies.ts'
 import { type BrokerFeature } from './broker-feature.ts'
 

@@ -5,7 +5,7 @@
  */
 import { scheduledTopic, shareStateTopic } from '../../protocol/core/api/internal-topics.ts'
 import { type EraseDeletedRecordsResponse } from '../../protocol/core/api/log-directories.ts'
-import { type ErasureProblem, type ErasureState } from '../../cluster/health/core/erasure-health.ts'
+import { type ErasureProblem, type ErasureState } from '../../cluster/health/core/duty-report.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type CompactionScope, type LogCleaner } from '../partitions/log-cleaner.ts'
 import { trimBatch } from '../partitions/trim-batch.ts'

@@ -21,12 +21,15 @@ import {
   type DirectoryId,
   type NodeId,
   type Offset,
+  type TopicId,
 } from '../../base/id.ts'
 import {
   clusterResource,
   brokerResource,
   minInsyncReplicas,
   type NodeConfigContext,
+  topicConfig,
+  topicResource,
 } from '../../config/effective-config.ts'
 import { type MovedReplica } from '../../protocol/core/api/broker-heartbeat.ts'
 import { emptyImage } from '../../cluster/metadata/core/image/empty.ts'
@@ -37,7 +40,7 @@ import {
 } from '../../cluster/metadata/core/image/image.ts'
 import { mayHaveLeft, originalReplicas } from '../../cluster/metadata/core/image/reassignment.ts'
 import { hasFollowerReads } from '../../config/settings/replication-settings.ts'
-import { isCompacted } from '../../config/settings/topic-settings.ts'
+import { isCompacted, type TopicConfig } from '../../config/settings/topic-settings.ts'
 import { changedBrokers, type MetadataDelta } from '../../cluster/metadata/core/delta/delta.ts'
 import { type PartitionId } from '../partitions/core/fetch-session.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -53,16 +56,19 @@ import { type PartitionLog } from '../storage/partition-log.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { AbsentLogs, directoryOf } from './absent-logs.ts'
 import { type BrokerIdentity, isUpToDateImage } from './broker-identity.ts'
-import { HostedPartition, type HostedPartitionOptions } from '../partitions/hosted-partition.ts'
+import {
+  HostedPartition,
+  type HostedPartitionOptions,
+  logPolicy,
+} from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type AlterPartitionManager } from '../replication/alter-partition-manager.ts'
 import { LeaderlessLogs } from './leaderless-logs.ts'
-import { LogCreator, type LogPlan } from './log-creator.ts'
 import { type ProducerMaintenance } from '../partitions/producer-maintenance.ts'
 import { type ReplicaFetcherManager } from '../replication/replica-fetcher-manager.ts'
 import { type RemovalVerifier } from '../repair/removal-verifier.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
-import { configuredTopics, TopicConfigs } from './topic-configs.ts'
+import { restoreKey } from '../../config/record-origins.ts'
 
 export interface ReplicaManagerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
@@ -85,6 +91,10 @@ export interface ReplicaManagerDeps {
 
 const movedCountMax = 1000
 const sliceMsMax = 20
+
+const retryMs = 1000
+
+const noConfigs = {}
 
 export class ReplicaManager {
   readonly #deps: ReplicaManagerDeps
@@ -497,4 +507,121 @@ export class ReplicaManager {
       leaderEpoch: registration?.leaderEpoch,
     })
   }
+}
+
+/** The log's directory and configuration in the latest image. */
+interface LogPlan {
+  readonly directoryId: DirectoryId | undefined
+  readonly config: TopicConfig
+}
+
+interface LogCreatorDeps {
+  readonly ports: Pick<Ports, 'clock' | 'telemetry'>
+  readonly directories: LogDirectories
+}
+
+/**
+ * Creates the logs of new replicas, retrying until their directory accepts writes. A failing directory is logged once,
+ * not for each partition and attempt.
+ */
+class LogCreator {
+  readonly #deps: LogCreatorDeps
+  /** Directories in which the last attempt failed. */
+  readonly #failing = new Set<DirectoryId>()
+
+  constructor(deps: LogCreatorDeps) {
+    this.#deps = deps
+  }
+
+  /** Returns undefined if the log is no longer needed or its directory is not open. */
+  async create(
+    request: {
+      readonly topicName: string
+      readonly id: PartitionId
+      readonly plan: () => LogPlan | undefined
+    },
+    signal: AbortSignal,
+  ): Promise<PartitionLog | undefined> {
+    const { directories, ports } = this.#deps
+    const { topicName, id } = request
+    while (!signal.aborted) {
+      const plan = request.plan()
+      const directory = directories.withId(plan?.directoryId)
+      if (plan === undefined || directory === undefined || directory.state() === 'offline')
+        return undefined
+      try {
+        const log = await directories.createLog(directory, {
+          ...id,
+          policy: logPolicy(plan.config),
+        })
+        this.#failing.delete(directory.directoryId)
+        return log
+      } catch (cause) {
+        if (!(cause instanceof StorageFault)) throw cause
+        if (!this.#failing.has(directory.directoryId)) {
+          const fields = { topic: topicName, ...id, path: directory.path, cause }
+          ports.telemetry.log('error', 'log-not-created', fields)
+        }
+        this.#failing.add(directory.directoryId)
+        await directories.stateChanged.wait({
+          signal,
+          timeout: { clock: ports.clock, ms: retryMs },
+        })
+      }
+    }
+    return undefined
+  }
+}
+
+interface ResolvedTopic {
+  readonly name: string
+  /** The configs that it was resolved from. */
+  readonly source: MetadataImage['configs']
+  readonly config: TopicConfig
+  readonly isRestoring: boolean
+}
+
+/**
+ * Resolves and caches the topic settings that the replica manager applies to each replica. An image can change all
+ * partitions at once, so a setting is resolved once per topic, not once per partition.
+ */
+class TopicConfigs {
+  readonly #nodeConfig: NodeConfigContext
+  /** Keyed by a topic's overrides object. All topics without overrides share one entry. */
+  #configs = new WeakMap<object, TopicConfig>()
+  #last: ResolvedTopic | undefined
+
+  constructor(nodeConfig: NodeConfigContext) {
+    this.#nodeConfig = nodeConfig
+  }
+
+  /** Must be called when the configuration of the cluster or of this broker changes. */
+  clear(): void {
+    this.#configs = new WeakMap()
+    this.#last = undefined
+  }
+
+  of(image: MetadataImage, name: string): ResolvedTopic {
+    const { configs } = image
+    if (this.#last?.name === name && this.#last.source === configs) return this.#last
+    const overrides = configs.get(topicResource(name))
+    const config =
+      this.#configs.get(overrides ?? noConfigs) ?? topicConfig(image, this.#nodeConfig, name)
+    this.#configs.set(overrides ?? noConfigs, config)
+    this.#last = {
+      name,
+      source: configs,
+      config,
+      isRestoring: overrides?.[restoreKey] !== undefined,
+    }
+    return this.#last
+  }
+}
+
+/** The topics whose configuration overrides changed. */
+function configuredTopics(image: MetadataImage, delta: MetadataDelta): readonly TopicId[] {
+  const prefix = topicResource('')
+  return [...delta.configsChanged]
+    .filter((resource) => resource.startsWith(prefix))
+    .flatMap((resource) => image.topicIds.get(resource.slice(prefix.length)) ?? [])
 }

@@ -8,7 +8,10 @@ import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type InspectRetention, type PlanRetention } from '../partitions/log-retention.ts'
 import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
 import { type BrokerServices } from './broker-services.ts'
-import { type ConfigFreshness } from './config-freshness.ts'
+import { Coalescer } from '../../runtime/coalescer.ts'
+import { type CatchUpDeps, requireCurrent } from './handlers/catch-up.ts'
+
+const waitMs = 2000
 
 interface RetentionPlannerDeps {
   readonly metadata: Pick<MetadataPublisher, 'current'>
@@ -68,5 +71,34 @@ export class RetentionPlanner {
       config['retention.ms'] !== retentionMs ||
       config['retention.bytes'] !== retentionBytes
     )
+  }
+}
+
+/**
+ * Confirms that this broker has the latest configs before it does something irreversible by them, such as retention or
+ * compaction. Without a controller it also accepts no records, so postponing that work fills no disk.
+ */
+export class ConfigFreshness {
+  readonly #deps: CatchUpDeps
+  readonly #checks = new Coalescer(async () => this.#check())
+  #isConfirmed = true
+
+  constructor(deps: CatchUpDeps) {
+    this.#deps = deps
+  }
+
+  /** Whether the image has every change that was committed before the call. Waits briefly for them. */
+  async confirm(): Promise<boolean> {
+    await this.#checks.run()
+    return this.#isConfirmed
+  }
+
+  async #check(): Promise<void> {
+    const { ports, background } = this.#deps
+    const deadlineAtMs = ports.clock.nowMs() + waitMs
+    const isConfirmed = (await requireCurrent(this.#deps, { deadlineAtMs })) === undefined
+    if (this.#isConfirmed && !isConfirmed && !background.isClosing)
+      ports.telemetry.log('warn', 'configs-unconfirmed', { waitMs })
+    this.#isConfirmed = isConfirmed
   }
 }

@@ -6,7 +6,12 @@
 import { type PartitionIndex } from '../../base/id.ts'
 import { type Apis } from '../../protocol/core/api/apis.ts'
 import { type DescribedGroup, type ListedGroup } from '../../protocol/core/api/consumer-groups.ts'
-import { type ItemError, type Outcome, reject } from '../../protocol/core/api/error-code.ts'
+import {
+  type ItemError,
+  type Outcome,
+  reject,
+  type Rejection,
+} from '../../protocol/core/api/error-code.ts'
 import {
   type CommitOffsetsRequest,
   type CommitOffsetsResponse,
@@ -29,6 +34,7 @@ import {
   type CommittedPosition,
   decideFetchOffsets,
   type TransactionEnd,
+  endedEpochOf,
 } from './core/group/offsets.ts'
 import { isAbandoned } from './core/group/offset-expiry.ts'
 import { groupRecordCodec } from './core/group/record-codec.ts'
@@ -38,21 +44,18 @@ import { SubscriptionResolver } from './core/group/subscription-resolver.ts'
 import { type GroupDecision, type GroupsView } from './core/group/view.ts'
 import { decided } from '../state-machine/core/state-machine.ts'
 import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
-import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
+import { type AddPartitionsToTransaction } from '../partitions/transaction-verifier.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type TimerWheel } from '../../runtime/timer-wheel.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
-import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
+import { type StateMachineSpec, type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
 import { mayDescribe } from '../../protocol/core/api/guards.ts'
 import { type GroupServiceDeps } from './group-service-deps.ts'
-import { type GroupShardService } from './group-shard-service.ts'
-import { CommitsInFlight } from './commits-in-flight.ts'
+import { GroupShardService } from './group-shard-service.ts'
 import { GroupHistory } from './group-history.ts'
-import { OpenShards, type ServiceLookup } from './open-shards.ts'
-import { ShardWaits, type ShardWaitsDeps } from './shard-waits.ts'
 import { StateBudget } from './core/state-budget.ts'
 import {
   groupGrowthOf,
@@ -70,11 +73,19 @@ import {
 } from './group-feature.ts'
 import { present } from '../../base/assert.ts'
 import { rulesLookup } from './core/group/consumer/consumer-rules.ts'
+import { type PartitionId } from '../partitions/core/fetch-session.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
+import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 
 /** How long ListGroups waits for shards that are still loading. */
 export const loadMsMax = 1000
 /** The most shards that are queried concurrently. Each read waits for a round trip to the followers. */
 const shardConcurrencyMax = 64
+
+/** After this time the request gets the retriable error that it would have got without waiting. */
+const waitMsMax = 5000
+/** A new image and the loss of a leadership send no notification. */
+const pollMs = 20
 
 export interface GroupCoordinatorOptions extends Omit<ShardWaitsDeps, 'coordinator'> {
   readonly features: (coordinator: GroupAccess) => readonly GroupFeature[]
@@ -523,4 +534,141 @@ export class GroupCoordinator {
 function unknownGroup(groupId: string): DescribedGroup {
   const listed = { groupId, type: 'classic', state: 'Dead', protocolType: '' } as const
   return { ...listed, epoch: 0, assignmentEpoch: 0, assignor: '', members: [] }
+}
+
+type GroupShard = CoordinatorShard<GroupStateMachine, GroupRecord>
+
+/** A promise only while the service is being opened. */
+type ServiceLookup = Outcome<GroupShardService> | Promise<Outcome<GroupShardService>>
+
+/** The service of each loaded group shard. It is opened on first use, and forgotten when the shard is unloaded. */
+class OpenShards {
+  readonly #deps: GroupServiceDeps
+  readonly #services = new Map<GroupShard, ServiceLookup>()
+
+  constructor(deps: GroupServiceDeps) {
+    this.#deps = deps
+  }
+
+  all(): Iterable<ServiceLookup> {
+    return this.#services.values()
+  }
+
+  /** The estimated memory of the state that is not in the log. */
+  bytes(): number {
+    let bytes = 0
+    for (const found of this.all()) if ('value' in found) bytes += found.value.bytes()
+    return bytes
+  }
+
+  /** A failed open is retried by the next call. */
+  serviceOf(shard: GroupShard): ServiceLookup {
+    const found = this.#services.get(shard) ?? this.#open(shard)
+    this.#services.set(shard, found)
+    return found
+  }
+
+  async #open(shard: GroupShard): Promise<Outcome<GroupShardService>> {
+    shard.signal.addEventListener('abort', () => this.#services.delete(shard), { once: true })
+    const opened = await GroupShardService.open(shard, this.#deps)
+    if (opened.ok && !shard.signal.aborted) this.#services.set(shard, opened)
+    else this.#services.delete(shard)
+    return opened
+  }
+}
+
+interface ShardWaitsDeps {
+  readonly ports: Pick<Ports, 'clock'>
+  readonly background: Lifecycle
+  readonly coordinator: CoordinatorRuntime<GroupStateMachine, GroupRecord>
+  readonly image: () => MetadataImage
+  /** Whether the image names this broker as a partition's leader, and its replica is not ready yet. */
+  readonly isAboutToLead: (id: PartitionId) => boolean
+}
+
+/**
+ * Holds a request while this broker is about to coordinate its group. FindCoordinator names a broker as soon as any
+ * image does. That can be before the broker itself knows `__consumer_offsets`, or has loaded the group's partition.
+ * KafkaJS does not retry the coordinator errors of TxnOffsetCommit, or those of its admin client's OffsetFetch.
+ *
+ * Invariant: the held requests of a group resume in arrival order, because they share one promise.
+ */
+class ShardWaits {
+  readonly #deps: ShardWaitsDeps
+  /** By group ID. Their number is limited by the memory of their requests. */
+  readonly #waits = new Map<string, Promise<void>>()
+
+  constructor(deps: ShardWaitsDeps) {
+    this.#deps = deps
+  }
+
+  /** Returns undefined if the request need not wait. */
+  hold(groupId: string, deadlineAtMs: number): Promise<void> | undefined {
+    if (!this.#waits.has(groupId) && this.#isPending(groupId)) {
+      const wait = this.#wait(groupId, deadlineAtMs).finally(() => this.#waits.delete(groupId))
+      this.#waits.set(groupId, wait)
+    }
+    return this.#waits.get(groupId)
+  }
+
+  async #wait(groupId: string, deadlineAtMs: number): Promise<void> {
+    const { ports, background, coordinator } = this.#deps
+    const { clock } = ports
+    const { signal } = background
+    // Half of the time is left for the handler, so that the caller gets a response instead of a timeout.
+    const untilMs = clock.nowMs() + Math.min(waitMsMax, (deadlineAtMs - clock.nowMs()) / 2)
+    while (this.#isPending(groupId) && !signal.aborted && clock.nowMs() < untilMs)
+      await coordinator.changed.wait({ signal, timeout: { clock, ms: pollMs } })
+  }
+
+  #isPending(groupId: string): boolean {
+    const { coordinator, image, isAboutToLead } = this.#deps
+    const { topicIds, topics } = image()
+    const topicId = topicIds.get(offsetsTopic)
+    const topic = topicId === undefined ? undefined : topics.get(topicId)
+    if (topic === undefined) return true
+    const partition = coordinatorPartition(groupId, topic.partitions.length)
+    const shard = coordinator.shardFor(partition)
+    if (shard.ok) return false
+    const isLoading = shard.code === 'COORDINATOR_LOAD_IN_PROGRESS'
+    return isLoading || isAboutToLead({ topicId: topic.id, partition })
+  }
+}
+
+/**
+ * The transactional offset commits that wait for their shard or for the transaction coordinator. A producer that adds
+ * its group explicitly keeps its epoch from one transaction to the next. If a marker overtakes such a commit, only this
+ * class can tell that it belongs to the transaction that has ended, like Kafka's verification guard (KIP-890).
+ */
+export class CommitsInFlight {
+  /** Whether a marker has overtaken each request. */
+  readonly #isOvertaken = new Map<CommitOffsetsRequest, boolean>()
+
+  add(request: CommitOffsetsRequest): void {
+    this.#isOvertaken.set(request, false)
+  }
+
+  delete(request: CommitOffsetsRequest): void {
+    this.#isOvertaken.delete(request)
+  }
+
+  /** Must be called in the turn in which the marker is submitted to the shard. Returns true if its producer has a commit in flight. */
+  onMarker(end: TransactionEnd): boolean {
+    let isCommitting = false
+    for (const request of this.#isOvertaken.keys()) {
+      const { transaction } = request
+      if (transaction?.producerId !== end.producerId) continue
+      isCommitting = true
+      if (transaction.addsGroup && transaction.producerEpoch <= endedEpochOf(end))
+        this.#isOvertaken.set(request, true)
+    }
+    return isCommitting
+  }
+
+  /** The error is retriable, because the marker may have been a duplicate for an earlier transaction. */
+  rejectOvertaken(request: CommitOffsetsRequest): Rejection | undefined {
+    if (this.#isOvertaken.get(request) !== true) return undefined
+    const message = 'A transaction of this producer ended while its offsets were being committed.'
+    return reject('COORDINATOR_NOT_AVAILABLE', message)
+  }
 }

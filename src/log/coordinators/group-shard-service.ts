@@ -57,13 +57,16 @@ import {
 import { decided } from '../state-machine/core/state-machine.ts'
 import { type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { ClassicGroupService, coordinatorMoved } from './classic-group-service.ts'
-import { EndedTransactions } from './ended-transactions.ts'
 import { commitTimeoutMs, type GroupServiceDeps } from './group-service-deps.ts'
 import { HeartbeatHandler } from './heartbeat-handler.ts'
 import { MemberTracker } from './member-tracker.ts'
 import { OffsetExpiryTracker } from './offset-expiry-tracker.ts'
 import { isReconciled } from './core/group/group-format.ts'
 import { entryBytes } from './core/state-budget.ts'
+import { type Clock } from '../../ports/clock.ts'
+
+/** Longer than any request can be in flight. */
+const retentionMs = 120_000
 
 export class GroupShardService {
   readonly groups: GroupStateMachine
@@ -459,5 +462,47 @@ export class GroupShardService {
     }
     const outcome = await this.#change(groupId, decide, clock.nowMs() + commitTimeoutMs)
     return outcome.ok ? undefined : outcome
+  }
+}
+
+interface EndedTransaction {
+  /** The producer epoch in which the transaction was written. */
+  readonly epoch: number
+  readonly atMs: number
+}
+
+/**
+ * Remembers which transactions recently ended in a `__consumer_offsets` partition. An offset commit that was in flight
+ * at the time must not add an offset to such a transaction, because no marker would ever follow. Memory is enough: a
+ * new group coordinator verifies the request with the transaction coordinator again.
+ */
+export class EndedTransactions {
+  readonly #clock: Clock
+  /** By producer ID, ordered by the time of the producer's last marker. */
+  readonly #ended = new Map<number, EndedTransaction>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /**
+   * Records a marker, after which the transaction accepts no more offsets. Producers that keep their epoch are not
+   * tracked, because their next transaction reuses it.
+   */
+  markEnded({ producerId, producerEpoch, hasNewEpoch }: TransactionEnd): void {
+    const epoch = producerEpoch - 1
+    if (hasNewEpoch !== true || this.hasEnded(producerId, epoch)) return
+    const atMs = this.#clock.nowMs()
+    this.#ended.delete(producerId)
+    this.#ended.set(producerId, { epoch, atMs })
+    for (const [id, oldest] of this.#ended) {
+      if (oldest.atMs > atMs - retentionMs) break
+      this.#ended.delete(id)
+    }
+  }
+
+  /** Whether the producer's transaction in this epoch has ended in this partition. */
+  hasEnded(producerId: number, producerEpoch: number): boolean {
+    return (this.#ended.get(producerId)?.epoch ?? -1) >= producerEpoch
   }
 }

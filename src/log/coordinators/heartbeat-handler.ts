@@ -9,7 +9,7 @@ import {
 } from '../../protocol/core/api/consumer-groups.ts'
 import { type Outcome, reject } from '../../protocol/core/api/error-code.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
-import { decideConsumerGroupHeartbeat } from './core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from './core/group/consumer/consumer-rules.ts'
 import { type Caller } from './core/group/consumer/consumer-heartbeat.ts'
 import { type GroupStateMachine } from './core/group/group-state-machine.ts'
 import { hasAssignmentUpdate } from './core/group/reconcile.ts'

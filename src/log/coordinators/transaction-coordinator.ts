@@ -14,17 +14,25 @@ import {
   type InitProducerIdResponse,
 } from '../../protocol/core/api/producer-ids.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
-import { type AddPartitionsToTransactionRequest } from '../../protocol/core/api/transactions.ts'
+import {
+  type AddPartitionsToTransactionRequest,
+  type ListTransactionsResponse,
+} from '../../protocol/core/api/transactions.ts'
 import { type Settings } from '../../config/settings.ts'
 import { coordinatorPartition } from './core/coordinator-partition.ts'
 import { transactionCodec } from './core/transaction/transaction-codec.ts'
-import { hasExpired } from './core/transaction/fencing.ts'
-import { isEnding, type TransactionRecord } from './core/transaction/transaction.ts'
+import {
+  isEnding,
+  type TransactionRecord,
+  type Transaction,
+} from './core/transaction/transaction.ts'
 import {
   TransactionStateMachine,
   type EndingTransaction,
   type InitTransactionsRequest,
   concurrentTransactions,
+  expiredCountMax,
+  hasExpired,
 } from './core/transaction/transaction-state-machine.ts'
 import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
 import { decided, type Decision } from '../state-machine/core/state-machine.ts'
@@ -36,17 +44,19 @@ import { sleep } from '../../runtime/sleep.ts'
 import { type SteadyTime } from '../../runtime/steady-time.ts'
 import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
-import { CommitPause } from './commit-pause.ts'
 import { type MarkerWriter } from './marker-writer.ts'
 import { PastEvents } from './past-events.ts'
-import { TransactionAges } from './transaction-ages.ts'
 import {
   backgroundOptions,
   TransactionCompleter,
   type TransactionShard,
 } from './transaction-completer.ts'
-import { explainTransaction, listTransactions } from './transaction-reports.ts'
 import { entryBytes, StateBudget } from './core/state-budget.ts'
+import { type Clock, type Timer } from '../../ports/clock.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { type AgeOf, Ages, type Moment, ExpiryPacer } from '../../base/ages.ts'
+import { parseTopicPattern } from '../../base/topic-pattern.ts'
+import { loadMsMax } from './group-coordinator.ts'
 
 /** Each pending read holds memory and a slot in its shard's queue, and one request can name 250,000 IDs. */
 const describeConcurrencyMax = 4096
@@ -380,4 +390,123 @@ export class TransactionCoordinator {
 function rejectUnknown(transactionalId: string): Rejection {
   const message = `No producer has initialized the transactional ID “${transactionalId}”.`
   return reject('TRANSACTIONAL_ID_NOT_FOUND', message)
+}
+
+/**
+ * Delays a coordinator's commits while a restore point is taken (`features/tiered-storage/core/backup/cut.ts`). A pause
+ * ends at its deadline at the latest, so a failed backup cannot block transactions.
+ */
+class CommitPause {
+  readonly #ended = new Notifier()
+  readonly #timer: Timer
+  #isActive = true
+
+  constructor(clock: Clock, durationMsMax: number) {
+    this.#timer = clock.after(durationMsMax, () => this.end())
+  }
+
+  isActive(): boolean {
+    return this.#isActive
+  }
+
+  async ended(): Promise<void> {
+    await this.#ended.until(() => !this.#isActive)
+  }
+
+  /** Lets the waiting commits continue. Returns false if the pause had already ended. */
+  end(): boolean {
+    const wasActive = this.#isActive
+    this.#isActive = false
+    this.#timer.cancel()
+    this.#ended.notify()
+    return wasActive
+  }
+}
+
+/**
+ * Tracks, for one shard of the transaction coordinator, how long each transaction has been open and each transactional
+ * ID has been idle. A shard may hold millions of idle IDs, so they are scanned rarely and take no memory here.
+ */
+class TransactionAges {
+  /**
+   * A transaction inherited from another coordinator gets its full timeout again, as group members do. By this host's
+   * clock it could look far older than it is.
+   */
+  readonly open: Ages
+  /** The IDs whose last update is in the future by this host's clock. The wall clock alone gives the age of all others. */
+  readonly #future = new Ages()
+  readonly #pacer = new ExpiryPacer()
+
+  constructor(checkIntervalMs: number) {
+    this.open = new Ages({ startMsMax: checkIntervalMs })
+  }
+
+  /** Returns the idle times of the IDs, or undefined if no scan for expired IDs is due. */
+  idleIfDue(now: Moment, idleMsMax: number): AgeOf | undefined {
+    if (!this.#pacer.isDue(now.nowMs, idleMsMax)) return undefined
+    const futureAge = this.#future.at(now)
+    return (id, updatedAtMs) =>
+      updatedAtMs > now.wallMs ? futureAge(id, updatedAtMs) : now.wallMs - updatedAtMs
+  }
+
+  /** Records a scan. If it could not delete all expired IDs at once, the next one is due immediately. */
+  scanned({ nowMs }: Moment, expiredCount: number): void {
+    this.#future.sweep()
+    if (expiredCount < expiredCountMax) this.#pacer.scanned(nowMs)
+  }
+}
+
+interface ListingDeps {
+  readonly ports: Pick<Ports, 'clock'>
+  readonly coordinator: CoordinatorRuntime<TransactionStateMachine, TransactionRecord>
+}
+
+/**
+ * Lists the transactions of all shards on this broker. `flushCompletions` appends the deferred `complete-…` records.
+ */
+async function listTransactions(
+  { coordinator, ports }: ListingDeps,
+  { states, producerIds, runsLongerThanMs, idPattern }: Apis['list-transactions']['request'],
+  { deadlineAtMs, principal }: RequestContext,
+  flushCompletions: () => void,
+): Promise<Outcome<ListTransactionsResponse>> {
+  const pattern = parseTopicPattern(idPattern ?? '.*')
+  if (!pattern.ok) return reject('INVALID_REGULAR_EXPRESSION', pattern.message)
+  const rejection = await coordinator.loaded(loadMsMax)
+  if (rejection !== undefined) return rejection
+  const nowMs = ports.clock.wallMs()
+  const transactions: ListTransactionsResponse['transactions'][number][] = []
+  flushCompletions()
+  for (const shard of coordinator.loadedShards()) {
+    const all = await shard.execute((machine) => decided([], machine.all()), {
+      deadlineAtMs,
+      principal,
+      allowsStale: true,
+    })
+    if (!all.ok) return all
+    for (const { transactionalId, state, producerId, producerEpoch, startedAtMs } of all.value) {
+      const isLong = runsLongerThanMs === undefined || nowMs - (startedAtMs ?? nowMs) > runsLongerThanMs // prettier-ignore
+      const matchesFilters =
+        states?.includes(state) !== false && producerIds?.includes(producerId) !== false
+      if (matchesFilters && isLong && pattern.matches(transactionalId))
+        transactions.push({ transactionalId, state, producerId, producerEpoch })
+    }
+  }
+  return { ok: true, value: { transactions } }
+}
+
+/** `events` are the aborts since this broker became the ID's coordinator. */
+function explainTransaction(
+  { state, updatedAtMs, startedAtMs }: Transaction,
+  events: ExplainResponse['events'],
+): Outcome<ExplainResponse> {
+  const wasAborted = state === 'prepare-abort' || state === 'complete-abort'
+  if (wasAborted && events.length === 0) {
+    const why = 'the reason is unknown, because another broker was its coordinator at the time'
+    const what = 'the transaction was aborted'
+    return { ok: true, value: { events: [{ atMs: updatedAtMs, what, why }] } }
+  }
+  const isOpen = state === 'ongoing'
+  const now = isOpen ? { atMs: startedAtMs, what: 'a transaction began, and is open' } : { atMs: updatedAtMs, what: `the newest state is ${state}` } // prettier-ignore
+  return { ok: true, value: { events: wasAborted ? events : [...events, now] } }
 }

@@ -28,9 +28,8 @@ import { type SteadyTime } from '../../runtime/steady-time.ts'
 import { Throttle } from '../../runtime/throttle.ts'
 import { type ParentDirectory, type PartitionLog } from '../storage/partition-log.ts'
 import { type HostedPartition } from './hosted-partition.ts'
-import { rollOldSegment } from './roll-old-segment.ts'
-import { type LimitRemoval } from './log-retention.ts'
-import { type ErasureProblem } from '../../cluster/health/core/erasure-health.ts'
+import { type LimitRemoval, rollOldSegment } from './log-retention.ts'
+import { type ErasureProblem } from '../../cluster/health/core/duty-report.ts'
 
 /** The offset from which a Streams application needs every record. Without a group, a coordinator did not respond. */
 export interface CompactionHold {

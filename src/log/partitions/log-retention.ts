@@ -12,8 +12,11 @@ import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type SteadyTime } from '../../runtime/steady-time.ts'
 import { type ParentDirectory } from '../storage/partition-log.ts'
-import { type HostedPartition } from './hosted-partition.ts'
-import { rollOldSegment } from './roll-old-segment.ts'
+import { type HostedPartition, logPolicy } from './hosted-partition.ts'
+import { firstRecordMs } from './core/compaction-plan.ts'
+
+/** The records of one checkpoint all count as having the newest one's timestamp, so they must span little time. */
+const checkpointsPerSegment = 16
 
 /** Lowers the offset before which records may be removed, while a reader such as an Iceberg table has yet to read them. */
 export type LimitRemoval = (hosted: HostedPartition, limit: Offset) => Offset
@@ -109,4 +112,19 @@ function planLogStart(
     highWatermark: deps.limitRemoval?.(hosted, committed) ?? committed,
     ageOf,
   })
+}
+
+/**
+ * Applies `segment.ms` to a low-volume log, for retention and compaction. Such a log's latest records stay in the
+ * journal, where they count as part of the active segment and keep it young. Only a checkpoint lets that segment roll.
+ */
+export function rollOldSegment(hosted: HostedPartition, ageOf: AgeOf): void {
+  const segment = hosted.appendTimes.dated(hosted.log.segments().slice(-1))[0]
+  if (segment === undefined || segment.bytes === 0) return
+  const ageMs = ageOf(`first/${segment.base}`, firstRecordMs(segment))
+  const { segmentMs } = logPolicy(hosted.config())
+  // The log does not remember across a restart when its segment began, and timestamps need not advance.
+  if (ageOf(`begun/${segment.base}`, segment.firstAppendedAtMs) > segmentMs) hosted.log.rollSoon()
+  if (ageMs > segmentMs || hosted.log.heldSpanMs() > segmentMs / checkpointsPerSegment)
+    hosted.log.checkpointSoon()
 }

@@ -4,7 +4,6 @@
  */
 import { reject, type Rejection } from '../../protocol/core/api/error-code.ts'
 import { anonymous, type RequestContext } from '../../protocol/core/api/request-context.ts'
-import { ProducerAdmission } from './core/producer-admission.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Notifier } from '../../runtime/notifier.ts'
@@ -17,6 +16,7 @@ import {
   planProducerLevels,
   producerBytes,
   type ProducerCounts,
+  ProducerAdmission,
 } from './core/producer-eviction.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'

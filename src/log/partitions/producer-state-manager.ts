@@ -8,7 +8,7 @@
  * - A state that skipped a corrupt range, in memory or in a snapshot, is valid only while the log still lists that
  *   range.
  */
-import { ExpiryPacer } from '../../base/expiry-pacer.ts'
+import { ExpiryPacer } from '../../base/ages.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../../protocol/core/api/describe-producers.ts'
 import { batchBytes, isControl } from '../../protocol/core/record/batch-header.ts'

@@ -6,8 +6,7 @@
  * Invariants: a partition's appends complete in offset order, and each operation completes exactly once and is then
  * removed.
  */
-import { DeadlineTimer } from '../../runtime/deadline-timer.ts'
-import { type TimerWheel } from '../../runtime/timer-wheel.ts'
+import { type TimerWheel, DeadlineTimer } from '../../runtime/timer-wheel.ts'
 import {
   appendStatus,
   containsAppend,

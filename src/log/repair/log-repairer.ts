@@ -3,7 +3,7 @@
  * repeated until nothing is corrupt. Its outcome tells readers and followers whether to wait.
  */
 import { type Epoch, type NodeId, type Offset, offset } from '../../base/id.ts'
-import { type CorruptReplica } from '../../cluster/health/core/replica-health.ts'
+import { type CorruptReplica } from '../../cluster/health/core/duty-report.ts'
 import { type EpochRange, type OffsetRange } from '../partitions/core/repair/range-parts.ts'
 import { type Announcer } from '../partitions/announcer.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'

@@ -2,7 +2,7 @@
  * The followers that refuse to truncate, because their leader lacks committed records although no unclean election took
  * place. Such a follower keeps its log and stays out of the ISR until an operator decides which history continues.
  */
-import { type DivergedReplica } from '../../cluster/health/core/replica-health.ts'
+import { type DivergedReplica } from '../../cluster/health/core/duty-report.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 

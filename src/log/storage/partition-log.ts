@@ -33,8 +33,7 @@ import { extentBytesMax } from './log/placement.ts'
 import { type CorruptRange } from './log/log-state.ts'
 import { batchAtTime, greatestTimestampMs } from './log/timestamp-search.ts'
 import { type OpenLog } from './log/open-log.ts'
-import { clean } from './maintenance/cleaner.ts'
-import { type CompactionResult, type CompactionTask } from './maintenance/compaction-task.ts'
+import { clean, type CompactionResult, type CompactionTask } from './maintenance/cleaner.ts'
 import {
   inspectRange,
   type Replacement,

@@ -3,7 +3,7 @@
  * While a component is not open, its requests get NOT_READY. So do those of a broker that has not been unfenced yet: its
  * metadata may be old, so any other response could be wrong.
  */
-import { type NodeId } from '../../base/id.ts'
+import { type NodeId, brokerEpoch, type ClusterId } from '../../base/id.ts'
 import {
   type ApiName,
   type Apis,
@@ -17,6 +17,15 @@ import { type Broker } from '../../log/broker/broker.ts'
 import { type ControllerRuntime } from '../../cluster/controller/controller-runtime.ts'
 import { type RequestHandler } from '../../ports/request-handler.ts'
 import { type Quorum } from '../../cluster/raft/raft-driver.ts'
+import { findListener } from '../../base/listener-name.ts'
+import { type Endpoint } from '../../protocol/core/api/endpoint.ts'
+import { type MetadataResponse } from '../../protocol/core/api/metadata.ts'
+import { type NodeConfigContext } from '../../config/effective-config.ts'
+import {
+  describeConfigs,
+  describeFeatures,
+} from '../../log/broker/handlers/admin/describe-configs.ts'
+import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
 
 /** The components that handle requests. Each is undefined while it is not open. */
 export interface RequestTargets {
@@ -42,6 +51,11 @@ type Handlers = {
 }
 
 const notReady = reject('NOT_READY', 'this node is starting or stopping')
+
+const notCaughtUp = reject(
+  'NOT_READY',
+  'this controller has not caught up with the metadata log yet',
+)
 
 /** The service of controller listeners: the APIs of voters, the quorum leader and the active controller, and any `others`. */
 export function controllerService(targets: RequestTargets, others: Handlers = {}): ListenerService {
@@ -112,5 +126,61 @@ function serviceOf(handlers: Handlers): ListenerService {
         return handle(request, context)
       },
     },
+  }
+}
+
+interface AdminToolsDeps {
+  readonly identity: { readonly nodeId: NodeId; readonly clusterId: ClusterId }
+  readonly nodeConfig: NodeConfigContext
+  readonly metadata: MetadataPublisher
+  readonly targets: RequestTargets
+  /** The advertised addresses of this node's controller listeners. */
+  readonly endpoints: () => readonly Endpoint[]
+}
+
+/**
+ * Serves Kafka's admin tools on a controller listener (KIP-919). Besides the controller's own operations, they need
+ * three reads that are otherwise a broker's. Here `metadata` lists the controllers in place of the brokers.
+ */
+export function adminToolsService(deps: AdminToolsDeps): ListenerService {
+  const { targets } = deps
+  const whenCurrent = async <T>(read: (quorum: Quorum) => Outcome<T>): Promise<Outcome<T>> => {
+    const quorum = targets.quorum()
+    return Promise.resolve(
+      quorum !== undefined && targets.isCaughtUp() ? read(quorum) : notCaughtUp,
+    )
+  }
+  return controllerService(targets, {
+    'describe-configs': async (request) => whenCurrent(() => describeConfigs(deps, request)),
+    'describe-features': async () => whenCurrent(() => describeFeatures(deps)),
+    metadata: async (_request, { listener }) =>
+      whenCurrent((quorum) => ({ ok: true, value: describeControllers(deps, quorum, listener) })),
+  })
+}
+
+/** Lists this node, and the voters whose recorded address is on the listener that received the request. */
+function describeControllers(
+  { identity, metadata, endpoints }: AdminToolsDeps,
+  quorum: Quorum,
+  listener: string,
+): MetadataResponse {
+  const { nodeId, clusterId } = identity
+  const others = quorum.votersAt(quorum.endOffset()).voters.filter((one) => one.nodeId !== nodeId)
+  const brokers = [{ nodeId, endpoints: endpoints() }, ...others]
+    .flatMap((controller) => {
+      const endpoint = findListener(controller.endpoints, listener)
+      if (endpoint === undefined) return []
+      const state = { epoch: brokerEpoch(0), isFenced: false, inControlledShutdown: false }
+      return { id: controller.nodeId, endpoints: [endpoint], ...state }
+    })
+    .sort((left, right) => left.id - right.id)
+  const { leaderId, isSilent } = quorum.leadership()
+  const active = brokers.find(({ id }) => id === leaderId && isSilent !== true)
+  return {
+    clusterId,
+    ...(active !== undefined && { controllerId: active.id }),
+    metadataOffset: metadata.current().offset,
+    brokers,
+    topics: [],
   }
 }

@@ -15,12 +15,10 @@ import { type RequestHandler } from '../../ports/request-handler.ts'
 import { type Metric } from '../../ports/telemetry.ts'
 import { type Listener, type ListenOptions } from '../../ports/transport.ts'
 import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
-import { adminToolsService } from './admin-tools-handler.ts'
 import { authorized, topicNamesOf, topicsVisibleTo } from './authorized-handler.ts'
 import { ClientQuotas } from './client-quotas.ts'
 import { ConnectionCounters } from './connection-counters.ts'
 import { type NodeIdentity } from '../directories.ts'
-import { withRequestLimits } from './limited-handler.ts'
 import {
   advertise,
   firstAdvertised,
@@ -35,14 +33,26 @@ import {
   type RequestTargets,
   brokerService,
   controllerService,
+  adminToolsService,
 } from './node-handlers.ts'
-import { type NodeSecurity } from '../security/node-security.ts'
-import { protectingNodeUsers } from '../security/node-users.ts'
+import {
+  type NodeSecurity,
+  startHandshakes,
+  protectingNodeUsers,
+} from '../security/node-security.ts'
 import { readJaasCredentials } from '../../protocol/core/security/jaas-config.ts'
-import { startHandshakes } from '../security/start-handshakes.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { StartFailure } from '../start-failure.ts'
 import { ClientUsage } from '../../cluster/access/core/client-usage.ts'
+import { type ApiName, operationOf } from '../../protocol/core/api/apis.ts'
+import { stringCheckOf, type RequestCheck } from '../../protocol/core/api/string-check.ts'
+import { rejectEmbeddedItems } from '../../log/coordinators/core/group/classic/embedded-items.ts'
+import {
+  consumerAssignment,
+  consumerSubscription,
+} from '../../protocol/kafka/core/schemas/consumer-protocol.ts'
+
+const checksByApi = new Map<ApiName, unknown>()
 
 export interface NodeListenersDeps {
   readonly ports: Ports
@@ -224,4 +234,48 @@ export class NodeListeners {
   async close(graceMs: number): Promise<void> {
     await Promise.all(this.#open.map(async ({ listener }) => listener.close({ graceMs })))
   }
+}
+
+const embeddedChecks: { readonly [A in ApiName]?: RequestCheck<A> } = {
+  'join-group': ({ protocols }) =>
+    rejectEmbeddedItems(
+      consumerSubscription,
+      protocols.map(({ metadata }) => metadata),
+    ),
+  'sync-group': ({ assignments }) =>
+    rejectEmbeddedItems(
+      consumerAssignment,
+      assignments.map(({ assignment }) => assignment),
+    ),
+}
+
+/**
+ * Enforces limits on a decoded request from any protocol, before it is authorized or handled: the length of its
+ * strings, the number of its expensive entries, and the number of items inside a classic group's opaque bytes.
+ */
+function withRequestLimits(handler: RequestHandler): RequestHandler {
+  return {
+    handle: (api, request, context) => {
+      const checks = checksOf(api)
+      for (const check of checks) {
+        const rejection = check(request)
+        if (rejection !== undefined) return Promise.resolve(rejection)
+      }
+      return handler.handle(api, request, context)
+    },
+  }
+}
+
+/** The checks that apply to an operation are selected at its first request. */
+function checksOf<A extends ApiName>(api: A): readonly RequestCheck<A>[] {
+  // The map holds the checks of each API under its name, which TypeScript cannot express.
+  let checks = checksByApi.get(api) as readonly RequestCheck<A>[] | undefined
+  if (checks === undefined) {
+    const embedded: RequestCheck<A> | undefined = embeddedChecks[api]
+    checks = [operationOf(api).limit, stringCheckOf(api), embedded].filter(
+      (each) => each !== undefined,
+    )
+    checksByApi.set(api, checks)
+  }
+  return checks
 }

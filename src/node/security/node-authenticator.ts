@@ -25,9 +25,9 @@ import {
   type SaslExchange,
   type Authenticator,
   type SaslStep,
+  type TokenValidator,
+  type Passwords,
 } from '../../ports/security/authenticator.ts'
-import { type Passwords } from '../../ports/security/passwords.ts'
-import { type TokenValidator } from '../../ports/security/token-validator.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
 import { sleep } from '../../runtime/sleep.ts'
 

@@ -8,7 +8,7 @@
  * so a session ends when its password changes, its user is deleted or its access token expires.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { firstOfBusiest } from '../../base/fair-eviction.ts'
+import { firstOfBusiest } from '../../base/fair-share.ts'
 import { anonymous } from '../core/api/request-context.ts'
 import { bearerMessage } from '../core/security/bearer.ts'
 import { type Clock } from '../../ports/clock.ts'

@@ -24,7 +24,7 @@ import { requestItemCountMax } from '../core/api/request-limits.ts'
 import type { ItemLimits } from '../../config/memory-plan.ts'
 import { PendingConnections } from './pending-connections.ts'
 import { ConnectionReserve } from './connection-reserve.ts'
-import { firstExpiryOf } from '../../host/tls/certificate-metrics.ts'
+import { firstExpiryOf } from '../../host/tls/node-tls.ts'
 import { type BrokerHealth } from '../core/api/health.ts'
 
 export interface SocketListenersOptions extends Pick<

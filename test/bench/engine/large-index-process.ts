@@ -14,10 +14,9 @@ import {
 import { LogDirectory } from '../../../src/log/storage/log-directory.ts'
 import { runOf } from '../../../src/log/storage/log/run.ts'
 import { extentRow } from '../../../src/log/storage/table/extent.ts'
-import { contentsRow } from '../../../src/log/storage/table/file-contents.ts'
 import { idKey, rangeOfKind } from '../../../src/log/storage/table/keys.ts'
 import { LogTable, put, remove } from '../../../src/log/storage/table/log-table.ts'
-import { logRow, newLogRow, sharedRow } from '../../../src/log/storage/table/rows.ts'
+import { logRow, newLogRow, sharedRow, contentsRow } from '../../../src/log/storage/table/rows.ts'
 import {
   createBatch,
   partition,

@@ -8,9 +8,9 @@ import { expect, test } from 'vitest'
 import {
   type AssignorInput,
   type Assignment,
+  assignRange,
+  assignRoundRobin,
 } from '../../../src/log/coordinators/core/assignor/assignor.ts'
-import { assignRange } from '../../../src/log/coordinators/core/assignor/range.ts'
-import { assignRoundRobin } from '../../../src/log/coordinators/core/assignor/round-robin.ts'
 import {
   assignCooperativeSticky,
   assignSticky,

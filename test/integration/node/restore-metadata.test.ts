@@ -1,7 +1,7 @@
 /** Tests that metadata which a restored voter cost comes back from the intact node, and that nothing newer is lost. */
 import { expect, test } from 'vitest'
 import { present } from '../../../src/base/assert.ts'
-import { restoreMetadata } from '../../../src/node/restore-metadata.ts'
+import { restoreMetadata } from '../../../src/node/recover-quorum.ts'
 import { type BrokerFixture, withBrokers } from '../log/broker/broker-fixture.ts'
 import { checkpointMs, copyOf, inSync, start, stop, valuesOn, write } from './rollback-fixture.ts'
 import { sample } from '../../sample.ts'

@@ -7,8 +7,11 @@ import { encodeRecord } from '../../../src/cluster/metadata/core/record-codec.ts
 import { parseSettings } from '../../../src/config/parse.ts'
 import { type Settings } from '../../../src/config/settings.ts'
 import { openSimHost } from '../../../src/host/system/sim-host.ts'
-import { writeBootstrapRecords } from '../../../src/node/bootstrap-records.ts'
-import { formatNode, type InitialController } from '../../../src/node/format-node.ts'
+import {
+  formatNode,
+  type InitialController,
+  writeBootstrapRecords,
+} from '../../../src/node/format-node.ts'
 import { Node } from '../../../src/node/node.ts'
 import { StartFailure } from '../../../src/node/start-failure.ts'
 import { StorageFault } from '../../../src/ports/fault.ts'

@@ -37,7 +37,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a live replica outside the ELR is treated as eligible',
-    file: 'src/cluster/controller/core/election/eligible.ts',
+    file: 'src/cluster/controller/core/election/election.ts',
     find: 'elr.includes(replica) && isEligible(replica)',
     replacement: 'isEligible(replica)',
     scenario: 'cluster',
@@ -54,7 +54,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a reassignment completes as soon as the first new replica is in sync',
-    file: 'src/cluster/controller/core/reassignment/completion.ts',
+    file: 'src/cluster/controller/core/replication/plan-change.ts',
     find: 'const isReady = missing.length === 0 && (keepsAll || isVerified)',
     replacement: 'const isReady = missing.length < target.length',
     scenario: 'cluster',

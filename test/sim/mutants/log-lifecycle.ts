@@ -22,7 +22,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a log switches directories while appends are in progress',
-    file: 'src/log/partitions/log-move.ts',
+    file: 'src/log/partitions/log-move-manager.ts',
     find: `await hosted
       .whilePaused(async () => switchOver(move, future))
       .finally(move.onUnpaused)`,

@@ -5,7 +5,7 @@ import { Level } from 'level'
 import { batchHeaderBytes } from '../../../src/protocol/core/record/batch-header.ts'
 import { type KeyValueEntry } from '../../../src/ports/key-value-store.ts'
 import { decodeExtent } from '../../../src/log/storage/table/extent.ts'
-import { decodeContentsRow } from '../../../src/log/storage/table/file-contents.ts'
+import { decodeContentsRow } from '../../../src/log/storage/table/rows.ts'
 import {
   idOf,
   lastOffsetOf,

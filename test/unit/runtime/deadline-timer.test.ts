@@ -1,7 +1,6 @@
 /** Tests that a `DeadlineTimer` fires once, for its latest deadline, and rarely touches its wheel. */
 import { expect, test } from 'vitest'
-import { DeadlineTimer } from '../../../src/runtime/deadline-timer.ts'
-import { TimerWheel } from '../../../src/runtime/timer-wheel.ts'
+import { TimerWheel, DeadlineTimer } from '../../../src/runtime/timer-wheel.ts'
 import { manualClock } from './manual-clock.ts'
 
 function setUp(onDeadline?: (timer: DeadlineTimer, nowMs: number) => void) {

@@ -3,7 +3,7 @@
  * internal topics that a group's topology lacks.
  */
 import { type BrokerDeps } from '../../../log/broker/broker-deps.ts'
-import { createTopics } from '../../../log/broker/handlers/auto-create.ts'
+import { createTopics } from '../../../log/broker/handlers/metadata.ts'
 import {
   type GrowthEstimates,
   heartbeatBytes,

@@ -5,8 +5,11 @@
 import { parentPort } from 'node:worker_threads'
 import { Topology } from '../core/topology/topology.ts'
 import { OperatorError, TopologyError } from '../core/topology/topology-error.ts'
-import { optionsInThread } from '../../../host/system/threads/token-channel.ts'
-import { type ThreadData, type ThreadMessage } from '../../../host/system/threads/worker-threads.ts'
+import {
+  type ThreadData,
+  type ThreadMessage,
+  optionsInThread,
+} from '../../../host/system/threads/worker-threads.ts'
 import { type ThreadFailure } from '../../../ports/threads.ts'
 import { StreamsApp } from '../client/streams-app.ts'
 import { type StreamsOptions } from '../client/streams-options.ts'

@@ -13,7 +13,7 @@ import {
 import { validateImported } from '../../../protocol/core/record/imported-batches.ts'
 import { type BrokerDeps } from '../../../log/broker/broker-deps.ts'
 import { advanceLogStart } from '../../../log/broker/handlers/admin/delete-records.ts'
-import { notHosted } from '../../../log/broker/handlers/not-hosted.ts'
+import { notHosted } from '../../../log/broker/handlers/leader-checks.ts'
 
 export async function restoreRecords(
   deps: BrokerDeps,

@@ -1,7 +1,7 @@
 /** Implements the `Passwords` port with `node:crypto`: the hash functions and random bytes that SCRAM needs. */
 import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto'
 import type { ScramMechanism } from '../../../protocol/core/security/scram.ts'
-import type { Passwords } from '../../../ports/security/passwords.ts'
+import type { Passwords } from '../../../ports/security/authenticator.ts'
 
 const names: Readonly<Record<ScramMechanism, string>> = {
   'SCRAM-SHA-256': 'sha256',

@@ -1,9 +1,11 @@
 /**
- * Writes to the native handle of an HTTP/2 stream, which has its own queue. The stream's `write` would pass on one
- * message per socket write, and schedule a tick for each.
+ * Writes to an HTTP/2 stream or a plaintext socket without Node's stream machinery. Both writers fall back to `write`.
  */
 import type { Http2Stream } from 'node:http2'
 import { type NativeHandle, nativeHandleOf } from './native-handle.ts'
+import { writevSync } from 'node:fs'
+import type { Socket } from 'node:net'
+import { TLSSocket } from 'node:tls'
 
 /**
  * Whether a native write creates its own `WriteWrap`. Older versions of Node expect the caller to pass one, so this stays
@@ -11,6 +13,10 @@ import { type NativeHandle, nativeHandleOf } from './native-handle.ts'
  */
 let createsRequests = false
 
+/**
+ * Writes to the native handle of an HTTP/2 stream, which has its own queue. The stream's `write` would pass on one
+ * message per socket write, and schedule a tick for each.
+ */
 export class Http2Writer {
   readonly #stream: Http2Stream
   readonly #handle: NativeHandle | undefined
@@ -76,5 +82,25 @@ function observeNextWrite(handle: NativeHandle): void {
     const result = handle.writeBuffer(...args)
     createsRequests = typeof result === 'object' && 'writeStatus' in result
     return result
+  }
+}
+
+/** Returns how many bytes the kernel has taken. The caller must pass the rest to the socket's `write`. */
+export type TryWrite = (parts: readonly Uint8Array[]) => number
+
+/**
+ * Writes to the descriptor of a plaintext socket, which never blocks. The socket's `write` makes the same system call,
+ * but also allocates a native request and schedules a tick.
+ */
+export function socketWriter(socket: Socket): TryWrite {
+  const fd = socket instanceof TLSSocket ? -1 : (nativeHandleOf(socket)?.fd ?? -1)
+  return (parts) => {
+    // The descriptor of a closed socket may already belong to another connection or to a file.
+    if (fd < 0 || !socket.writable || socket.writableLength > 0) return 0
+    try {
+      return writevSync(fd, parts)
+    } catch {
+      return 0 // The send buffer is full, or the connection has failed, which the socket's own write then reports.
+    }
   }
 }

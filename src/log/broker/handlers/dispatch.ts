@@ -1,6 +1,7 @@
 /**
  * Dispatches each request to its handler or forwards it to the controller, like Kafka's KafkaApis. The table in
- * `protocol/core/api/apis.ts` decides which. The operations of a feature have their handlers in its service.
+ * `protocol/core/api/apis.ts` decides which. The operations of a feature have their handlers in its service. The few
+ * that take only some lines are here.
  */
 import {
   type ApiName,
@@ -15,36 +16,45 @@ import { type RequestContext } from '../../../protocol/core/api/request-context.
 import { type GroupApi } from '../../coordinators/group-feature.ts'
 import { type TransactionApi } from '../../coordinators/transaction-coordinator.ts'
 import { PendingResponse } from '../../../ports/pending-response.ts'
-import { awaitNewLeaders } from './addressed-partitions.ts'
-import { alterConfigs } from './admin/alter-configs.ts'
 import { guardKeyedState } from './admin/keyed-state.ts'
 import { deleteRecords } from './admin/delete-records.ts'
 import { deleteTopics } from './admin/delete-topics.ts'
 import { catchUp, requireCurrent, whenApplied } from './catch-up.ts'
-import { describeConfigs } from './admin/describe-configs.ts'
-import { describeFeatures } from './admin/describe-features.ts'
-import { describeHealth } from './admin/describe-health.ts'
-import { describeProducers } from './admin/describe-producers.ts'
-import { explain } from './admin/explain.ts'
-import { fetch } from './fetch.ts'
+import { describeConfigs, alterConfigs, describeFeatures } from './admin/describe-configs.ts'
+import { describeProducers } from './admin/abort-by-operator.ts'
+import { explain, describeHealth } from './admin/explain.ts'
+import { fetch, replicaFetch } from './fetch.ts'
 import { findCoordinator, withAwaitedBrokers } from './find-coordinator.ts'
 import { followCoordinator, type FollowedApi } from './follow-coordinator.ts'
 import { forward } from './forward.ts'
-import { initProducerId } from './init-producer-id.ts'
-import { listOffsets } from './list-offsets.ts'
+import { listOffsets, offsetForLeaderEpoch } from './list-offsets.ts'
 import { type HandlerDeps } from './handler-deps.ts'
 import { alterReplicaLogDirs, describeLogDirs } from './admin/log-dirs.ts'
 import { metadata } from './metadata.ts'
-import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
 import { produce } from './produce.ts'
 import { fetchWithReserve, withReserve } from './purgatory-reserve.ts'
-import { replicaFetch } from './replica-fetch.ts'
 import { writeTransactionMarkers } from './write-transaction-markers.ts'
 import { fetchOffsets, rejectIfDeleted } from './group-offsets.ts'
 import { serveRange } from '../../repair/serve-range.ts'
-import { probeBroker } from './probe-broker.ts'
 import { assert } from '../../../base/assert.ts'
 import { type BrokerServices } from '../broker-services.ts'
+import { partitionIndex, type PartitionIndex } from '../../../base/id.ts'
+import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
+import { type PartitionId } from '../../partitions/core/fetch-session.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import {
+  shortLivedProducerIdMin,
+  type InitProducerIdResponse,
+} from '../../../protocol/core/api/producer-ids.ts'
+import {
+  type ProbeBrokerRequest,
+  type ProbeBrokerResponse,
+  probePaddingBytesMax,
+} from '../../../protocol/core/api/demotion.ts'
+import { replicationProgressOf } from '../../replication/demoted-replicas.ts'
+
+/** A fetch is retried anyway, and its other partitions may have records, so it waits less than other requests. */
+const fetchHoldMsMax = 1000
 
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
 
@@ -218,4 +228,76 @@ function handle<A extends ApiName>(
   if (ofService !== undefined) return ofService(request, context)
   if (operationOf(api).viaBrokers === true) return forward(deps, api, request, context)
   return reject('INVALID_REQUEST', `brokers do not serve ${api}`)
+}
+
+/**
+ * Holds a request while this broker becomes the leader of the partitions that it addresses (`new-leaders.ts`). Each
+ * operation declares those partitions in `addresses`. Returns undefined if the request need not wait.
+ */
+function awaitNewLeaders<A extends ApiName>(
+  { metadata, newLeaders, ports, replicas }: BrokerDeps,
+  api: A,
+  request: Apis[A]['request'],
+  { deadlineAtMs }: RequestContext,
+): Promise<void> | undefined {
+  const { addresses, readBytes } = operationOf(api)
+  const isFetch = readBytes !== undefined
+  // Fetches are too frequent to look at each partition, and do not need the producer state that may still be loading.
+  if (addresses === undefined || (isFetch && !replicas.isBehind())) return undefined
+  const addressed = addresses(request, (topic, indexes) =>
+    partitionsOf(metadata.current(), topic, indexes),
+  )
+  const pending = addressed.filter((id) => newLeaders.isPending(id))
+  if (pending.length === 0) return undefined
+  const nowMs = ports.clock.nowMs()
+  // Half of the time is left for the handler, so that the caller gets a response instead of a timeout.
+  const holdMs = Math.min((deadlineAtMs - nowMs) / 2, isFetch ? fetchHoldMsMax : Infinity)
+  return newLeaders.awaitAll(pending, nowMs + holdMs)
+}
+
+/** These partitions of a topic, or all of them. */
+function partitionsOf(
+  image: MetadataImage,
+  topic: string,
+  indexes?: readonly PartitionIndex[],
+): readonly PartitionId[] {
+  const topicId = image.topicIds.get(topic)
+  if (topicId === undefined) return []
+  const all = indexes ?? image.topics.get(topicId)?.partitions.map((_, at) => partitionIndex(at))
+  return (all ?? []).map((partition) => ({ topicId, partition }))
+}
+
+/**
+ * Handles InitProducerId without a transactional ID. It always assigns a new producer ID and ignores the one in the
+ * request, because the client's ownership of that ID cannot be verified.
+ */
+async function initProducerId(
+  deps: BrokerDeps,
+  context: RequestContext,
+): Promise<Outcome<InitProducerIdResponse>> {
+  const taken = await deps.producerIds.take(context)
+  if (!taken.ok) return taken
+  const base = deps.clients.churnsProducers(context) ? shortLivedProducerIdMin : 0
+  return { ok: true, value: { producerId: base + taken.value, producerEpoch: 0 } }
+}
+
+/** Handles another broker's probe, from memory only. */
+function probeBroker(
+  deps: BrokerDeps,
+  { brokerId, paddingBytes, deletion, partitions = [] }: ProbeBrokerRequest,
+): Outcome<ProbeBrokerResponse> {
+  if (deletion !== undefined) deps.deletions.add(deletion.topics, deletion.offset)
+  const image = deps.metadata.current()
+  const sender = image.brokers.get(brokerId)
+  const { epoch, leaderEndpoint } = deps.leadership()
+  const progress = partitions.flatMap((id) => replicationProgressOf(deps.partitions.find(id)) ?? [])
+  const value = {
+    metadataOffset: image.offset,
+    isReplaced: sender?.demotion !== undefined || sender?.isFenced === true,
+    controllerEpoch: epoch,
+    ...(leaderEndpoint && { controller: leaderEndpoint }),
+    padding: new Uint8Array(Math.min(paddingBytes, probePaddingBytesMax)),
+    ...(progress.length > 0 && { progress }),
+  }
+  return { ok: true, value }
 }

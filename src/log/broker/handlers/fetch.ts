@@ -1,11 +1,12 @@
 /**
- * Handles consumer fetches, which read up to the high watermark or the last stable offset. A long poll waits in the
- * purgatory and is retried whenever one of its partitions changes, until its deadline. A fetch that has other data to
- * return never waits for the object store, and a later fetch returns the remote records.
+ * Handles Fetch, and passes a follower's fetch to its session. A consumer reads up to the high watermark or the last
+ * stable offset. A long poll waits in the purgatory and is retried whenever one of its partitions changes, until its
+ * deadline. A fetch that has other data to return never waits for the object store, and a later fetch returns the
+ * remote records.
  *
  * At the tail, a fetch runs on callbacks: `#read`, `#onRead`, `#wait`, `#read`.
  *
- * Leaders and followers read in the same way. `read-replica.ts` decides which of them serves a consumer.
+ * Leaders and followers read in the same way. `fetch-reads.ts` decides which of them serves a consumer.
  */
 import { offset, type Offset } from '../../../base/id.ts'
 import {
@@ -19,8 +20,12 @@ import { canCompleteFetch } from '../../partitions/core/delayed-operations.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { PendingResponse } from '../../../ports/pending-response.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { readAll, readLimit } from './fetch-reads.ts'
-import { isFollowerRead } from './read-replica.ts'
+import { readAll, readLimit, isFollowerRead } from './fetch-reads.ts'
+import { reject, type Outcome } from '../../../protocol/core/api/error-code.ts'
+import {
+  type ReplicaFetchRequest,
+  type ReplicaFetchResponse,
+} from '../../../protocol/core/api/replica-fetch.ts'
 
 /**
  * How long a follower holds a response that only sends the consumer back. Kafka's consumers follow a redirect without
@@ -217,4 +222,29 @@ function hasUpdate(
     canCompleteFetch(hosted.state, from, end) ||
     (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.remote()?.arrivalCount)
   )
+}
+
+/**
+ * Handles follower fetches. It checks that the connection belongs to the fetching broker and that its broker epoch is
+ * not stale, then passes the request to the fetch session.
+ */
+export function replicaFetch(
+  deps: BrokerDeps,
+  request: ReplicaFetchRequest,
+  context: RequestContext,
+): Outcome<ReplicaFetchResponse> | PendingResponse<ReplicaFetchResponse> {
+  const { replicaId, brokerEpoch } = request
+  if (context.broker?.brokerId !== replicaId) {
+    return reject('CLUSTER_AUTHORIZATION_FAILED', `the caller is not broker ${replicaId}`)
+  }
+  // An epoch above the registered one means that this image is behind. The follower can join the ISR once the image has
+  // that epoch.
+  const known = deps.peers.info(replicaId)
+  if (known !== undefined && brokerEpoch < known.epoch) {
+    return reject(
+      'STALE_BROKER_EPOCH',
+      `broker ${replicaId} has registered again with a newer epoch`,
+    )
+  }
+  return deps.sessions.fetch(request, context)
 }

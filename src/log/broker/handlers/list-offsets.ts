@@ -1,6 +1,7 @@
 /**
- * Handles ListOffsets. Until a new leader's high watermark reaches the start of its epoch, it may be lower than an
- * offset that was reported earlier, so the leader returns a retriable error instead (KIP-207).
+ * Handles the offset lookups, ListOffsets and OffsetForLeaderEpoch. Until a new leader's high watermark reaches the
+ * start of its epoch, it may be lower than an offset that was reported earlier, so ListOffsets returns a retriable
+ * error instead (KIP-207).
  */
 import { epoch, type Epoch, offset, type Offset } from '../../../base/id.ts'
 import {
@@ -22,8 +23,12 @@ import { ObjectStoreFault, StorageFault } from '../../../ports/fault.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type TimestampAndOffset } from '../../partitions/timestamp-lookup.ts'
-import { isHighWatermarkCurrent, checkLeadership } from './leader-checks.ts'
-import { notHosted } from './not-hosted.ts'
+import { isHighWatermarkCurrent, checkLeadership, notHosted } from './leader-checks.ts'
+import {
+  type LeaderEpochEnd,
+  type OffsetForLeaderEpochRequest,
+  type OffsetForLeaderEpochResponse,
+} from '../../../protocol/core/api/offset-for-leader-epoch.ts'
 
 type OffsetRequest = ListOffsetsRequest['partitions'][number]
 
@@ -172,4 +177,37 @@ async function find(
 
 function nameOf({ topicName, partition }: HostedPartition): string {
   return `${topicName}-${partition}`
+}
+
+type EpochQuery = OffsetForLeaderEpochRequest['partitions'][number]
+
+/**
+ * Handles OffsetForLeaderEpoch from the epoch history of the leader's log, which never changes below the high
+ * watermark.
+ */
+export function offsetForLeaderEpoch(
+  deps: BrokerDeps,
+  { partitions }: OffsetForLeaderEpochRequest,
+): Outcome<OffsetForLeaderEpochResponse> {
+  return { ok: true, value: { partitions: partitions.map((query) => lookUp(deps, query)) } }
+}
+
+function lookUp(deps: BrokerDeps, query: EpochQuery): LeaderEpochEnd {
+  const { topicId, partition, epoch } = query
+  const id = { topicId, partition }
+  const hosted = deps.partitions.find(query)
+  if (hosted === undefined) return { ...id, error: notHosted(deps, query) }
+  const code = checkLeadership(deps, hosted, query.leaderEpoch)
+  const message = `cannot look up the leader epoch in ${hosted.topicName}-${partition}`
+  if (code !== undefined) return { ...id, error: { code, message } }
+  const leaderEpoch = hosted.state.registration()?.leaderEpoch
+  if (leaderEpoch === undefined || epoch > leaderEpoch) return id
+  const { log } = hosted
+  // The history has no entry for the current epoch until its first record.
+  if (epoch === leaderEpoch) return { ...id, end: { epoch, endOffset: log.endOffset() } }
+  const epochs = log.epochs()
+  // If retention has deleted all records of the epoch, it ends where the log's first epoch begins.
+  const fallback = { epoch, endOffset: epochs.entries()[0]?.startOffset ?? log.endOffset() }
+  const end = epochs.endOffsetFor(epoch, log.endOffset()) ?? hosted.remote()?.endOfEpoch(epoch)
+  return { ...id, end: end ?? fallback }
 }

@@ -1,25 +1,39 @@
-/** Handles Metadata requests from this broker's latest image. */
-import { topicResource } from '../../../config/effective-config.ts'
+/**
+ * Handles Metadata requests from this broker's latest image. With `auto.create.topics.enable`, a request for a missing
+ * topic creates it with the cluster's defaults. Internal topics are created by the components that use them. The
+ * exception is one that producers write to directly, such as `__scheduled`, which is created here regardless of the
+ * setting.
+ */
+import { topicResource, dynamicSetting, isCordoned } from '../../../config/effective-config.ts'
 import { sortsJsonKeys } from '../../../config/json-key-order.ts'
 import { partitionIndex } from '../../../base/id.ts'
 import { findListener } from '../../../base/listener-name.ts'
-import { reject, type Outcome, type Rejection } from '../../../protocol/core/api/error-code.ts'
-import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
+import {
+  reject,
+  type Outcome,
+  type Rejection,
+  type ItemError,
+} from '../../../protocol/core/api/error-code.ts'
+import { isInternalTopic, hasInternalPrefix } from '../../../protocol/core/api/internal-topics.ts'
 import {
   type BrokerDescription,
   type MetadataRequest,
   type MetadataResponse,
   type TopicDescription,
 } from '../../../protocol/core/api/metadata.ts'
-import { isCordoned } from '../../../config/effective-config.ts'
 import { isOrdered } from '../../../cluster/controller/core/demotion/demote.ts'
 import { type MetadataImage, type TopicImage } from '../../../cluster/metadata/core/image/image.ts'
 import { validateTopicName } from '../../../protocol/core/api/topic-name.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { createTopics, topicsToCreate } from './auto-create.ts'
 import { catchUp } from './catch-up.ts'
 import { type HandlerDeps } from './handler-deps.ts'
+import { adminEntryCountMax } from '../../../protocol/core/api/entry-limits.ts'
+import { type NewTopic } from '../../../protocol/core/api/cluster-admin.ts'
+import { forward } from './forward.ts'
+
+/** How long to wait for created topics to appear in this broker's image. */
+const propagationMsMax = 2000
 
 /** Responds immediately unless a topic is unknown, which may be created (`auto-create.ts`) or may be new (`catch-up.ts`). */
 export async function metadata(
@@ -181,4 +195,47 @@ function describeTopic(image: MetadataImage, topic: TopicImage): TopicDescriptio
       }
     }),
   }
+}
+
+/** Returns the topics that a metadata request should create, and logs those that the setting excludes. */
+function topicsToCreate(
+  deps: HandlerDeps,
+  { topics, createsNothing }: MetadataRequest,
+  context: RequestContext,
+): readonly NewTopic[] {
+  if (typeof topics === 'string' || createsNothing === true) return []
+  const image = deps.metadata.current()
+  const missing = topics.filter((name) => !image.topicIds.has(name))
+  const isEnabled = (): boolean =>
+    dynamicSetting(image, deps.nodeConfig, 'auto.create.topics.enable')
+  const internal = deps.services.all.flatMap((service) => service.topicsToCreate?.(missing) ?? [])
+  const names = [...new Set(missing)].filter((name) => !hasInternalPrefix(name))
+  if (names.length === 0) return internal
+  if (!isEnabled()) {
+    deps.missingTopics.add(names, context)
+    return internal
+  }
+  return [...internal, ...names.map((name) => ({ name, configs: {} }))].slice(0, adminEntryCountMax)
+}
+
+/** Creates topics and waits until they are in this broker's image. Returns the errors by topic name. */
+export async function createTopics(
+  deps: BrokerDeps,
+  topics: readonly NewTopic[],
+  context: Pick<RequestContext, 'deadlineAtMs' | 'signal' | 'onTopicCreated'>,
+): Promise<ReadonlyMap<string, ItemError>> {
+  const names = topics.map(({ name }) => name)
+  const outcome = await forward(deps, 'create-topics', { topics, validateOnly: false }, context)
+  if (!outcome.ok) return new Map(names.map((name) => [name, outcome]))
+  const rejected = new Map<string, ItemError>()
+  for (const { name, error } of outcome.value.topics)
+    if (error === undefined) context.onTopicCreated?.(name)
+    else if (error.code !== 'TOPIC_ALREADY_EXISTS') rejected.set(name, error)
+  const created = names.filter((name) => !rejected.has(name))
+  const { clock } = deps.ports
+  await deps.metadata.published.until(
+    () => created.every((name) => deps.metadata.current().topicIds.has(name)),
+    { ...(context.signal && { signal: context.signal }), timeout: { clock, ms: propagationMsMax } },
+  )
+  return rejected
 }

@@ -21,7 +21,7 @@ import { type AppendOutcome } from '../../partitions/purgatory.ts'
 import { type RecordsRejection } from '../../partitions/write-policy.ts'
 import { PendingResponse } from '../../../ports/pending-response.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { notHosted } from './not-hosted.ts'
+import { notHosted } from './leader-checks.ts'
 import {
   appendProduced,
   partitionError,

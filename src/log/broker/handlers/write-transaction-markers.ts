@@ -17,7 +17,7 @@ import { encodeMarker } from '../../../protocol/core/record/transaction-marker.t
 import { type Leader } from '../../partitions/core/leader.ts'
 import { type GroupCoordinator } from '../../coordinators/group-coordinator.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type PipelineGrant } from '../../partitions/pipeline-grants.ts'
+import { type PipelineGrant } from '../../partitions/transaction-verifier.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { abortByOperator } from './admin/abort-by-operator.ts'
 import { checkTopicExists } from './leader-checks.ts'

@@ -23,7 +23,8 @@ import { NodeConnection } from '../node-connection.ts'
 import { DiskProber, type ProbedDirectory } from './disk-prober.ts'
 import { LinkProber } from './link-prober.ts'
 import { type PeerMetadata } from './peer-metadata.ts'
-import { StallMeter } from './stall-meter.ts'
+import { type Ports } from '../../../ports/ports.ts'
+import { offAbort, onAbort } from '../../../runtime/on-abort.ts'
 
 /** While no broker looks degraded, only one interval in this many sends anything. */
 const calmIntervals = 4
@@ -34,6 +35,11 @@ const sharedLengthMax = 16
 /** Shorter than the hang that demotes a broker, so that the directory never counts as intact by then. */
 const stuckMs = 2000
 const calm: ReportHealthResponse = { isDemoted: false, isComparing: false, wantsTransfers: false }
+
+/** A process that gets at least one part in this many of a core is busy, not starved. */
+const cpuFactor = 5
+/** Much shorter than the period of a CPU quota, so that a step's CPU time belongs to its delay. */
+const closeStepMs = 10
 
 export class HealthReporter {
   readonly #deps: BrokerDeps
@@ -224,5 +230,61 @@ export class HealthReporter {
       // The heartbeats have moved to the successor.
       if (cause.code === 'closed') this.#stalls.add(report)
     }
+  }
+}
+
+type StallSample = Pick<HealthReport, 'delayMs' | 'stallMs'>
+
+/** Measures how late this process's timers fire, and tells a process that does not get to run from one that is busy. */
+class StallMeter {
+  readonly #ports: Pick<Ports, 'clock' | 'cpuMs'>
+  #delayMs = 0
+  #stallMs = 0
+
+  constructor(ports: Pick<Ports, 'clock' | 'cpuMs'>) {
+    this.#ports = ports
+  }
+
+  /** Waits for `ms`. With `isClose`, it notices every stall in that time, and otherwise only one at its end. */
+  async measure(ms: number, isClose: boolean, signal: AbortSignal): Promise<void> {
+    const { clock, cpuMs } = this.#ports
+    const stepMs = isClose ? closeStepMs : ms
+    const endAtMs = clock.nowMs() + ms - closeStepMs
+    if (signal.aborted) return
+    // A loop around `sleep` would create a promise, an abort listener and a timer list for each step.
+    await new Promise<void>((resolve) => {
+      let sinceMs = clock.nowMs()
+      let cpuSinceMs = cpuMs?.() ?? 0
+      const step = (): void => {
+        const nowMs = clock.nowMs()
+        const cpuNowMs = cpuMs?.() ?? 0
+        const delayMs = nowMs - (sinceMs + stepMs)
+        this.add({ delayMs, stallMs: delayMs - cpuFactor * (cpuNowMs - cpuSinceMs) })
+        sinceMs = nowMs
+        cpuSinceMs = cpuNowMs
+        if (nowMs < endAtMs) timer = clock.after(stepMs, step)
+        else finish()
+      }
+      const finish = (): void => {
+        timer.cancel()
+        offAbort(signal, finish)
+        resolve()
+      }
+      let timer = clock.after(stepMs, step)
+      onAbort(signal, finish)
+    })
+  }
+
+  add({ delayMs, stallMs }: StallSample): void {
+    this.#delayMs = Math.max(this.#delayMs, delayMs)
+    this.#stallMs = Math.max(this.#stallMs, stallMs)
+  }
+
+  /** The peaks since the last call. */
+  take(): StallSample {
+    const sample = { delayMs: Math.round(this.#delayMs), stallMs: Math.round(this.#stallMs) }
+    this.#delayMs = 0
+    this.#stallMs = 0
+    return sample
   }
 }

@@ -27,6 +27,8 @@ import {
   producerId,
   recordCount,
   writeFilteredHeader,
+  baseOffset,
+  isTransactional,
 } from '../../../protocol/core/record/batch-header.ts'
 import {
   afterVarint,
@@ -38,7 +40,7 @@ import {
 } from '../../../protocol/core/record/batch-reader.ts'
 import { varintBytesOf, writeVarint } from '../../../protocol/core/record/batch-writer.ts'
 import { type OffsetMap } from './offset-map.ts'
-import { type TransactionCleaning } from './transaction-cleaning.ts'
+import { type AbortedRange } from './transactions.ts'
 
 /** The number of records between two yields. */
 const yieldRecordCount = 256
@@ -295,4 +297,38 @@ function takeVarint(source: { readonly bytes: Uint8Array; at: number }): number 
   const { bytes, at } = source
   source.at = afterVarint(bytes, at)
   return varintAt(bytes, at)
+}
+
+/**
+ * Tracks transactions while compaction scans a log from its start, like Kafka's CleanedTransactionMetadata. Aborted
+ * records do not supersede earlier values of their key. Once no record of a transaction remains, its marker expires
+ * like a tombstone, after a delete horizon.
+ */
+export class TransactionCleaning {
+  readonly #aborted = new Map<number, AbortedRange[]>()
+  /** Producers with retained records since their last marker. */
+  readonly #withRecords = new Set<number>()
+
+  constructor(aborted: readonly AbortedRange[]) {
+    for (const range of aborted) {
+      this.#aborted.getOrInsert(range.producerId, []).push(range)
+    }
+  }
+
+  isAborted(batch: Uint8Array): boolean {
+    if (!isTransactional(batch, 0) || isControl(batch, 0)) return false
+    const at = baseOffset(batch, 0)
+    const ranges = this.#aborted.get(producerId(batch, 0)) ?? []
+    return ranges.some(({ first, last }) => first <= at && at < last)
+  }
+
+  /** Notes that records of this batch are retained. */
+  markRetained(batch: Uint8Array): void {
+    if (isTransactional(batch, 0)) this.#withRecords.add(producerId(batch, 0))
+  }
+
+  /** Whether the control batch ends a transaction that has no records left. Call once per batch, in log order. */
+  isMarkerObsolete(marker: Uint8Array): boolean {
+    return isTransactional(marker, 0) && !this.#withRecords.delete(producerId(marker, 0))
+  }
 }

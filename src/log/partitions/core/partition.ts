@@ -13,8 +13,10 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../../base/id.ts'
-import { type PartitionRegistration } from '../../../cluster/metadata/core/image/image.ts'
-import { lossCountOf } from '../../../cluster/metadata/core/image/data-loss.ts'
+import {
+  type PartitionRegistration,
+  lossCountOf,
+} from '../../../cluster/metadata/core/image/image.ts'
 import { Leader } from './leader.ts'
 import { type LogView } from './log-view.ts'
 import { type CommittedPrefix } from './replica-checkpoint.ts'

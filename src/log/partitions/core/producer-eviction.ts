@@ -1,7 +1,8 @@
 /**
- * Chooses the producers to forget when producer state exceeds its budget. Forgetting a producer that later retries a
- * batch duplicates that batch. Only producers that have been idle for `retryWindowMs` are therefore candidates. A client
- * may retry for longer, so a flood of producers must also push out its own kind and no others.
+ * Keeps producer state within its budget: chooses the producers to forget, and decides whether to admit a new one.
+ * Forgetting a producer that later retries a batch duplicates that batch. Only producers that have been idle for
+ * `retryWindowMs` are therefore candidates. A client may retry for longer, so a flood of producers must also push out
+ * its own kind and no others.
  *
  * Producers are pooled by what every replica knows from the log, and the largest pools shrink first.
  */
@@ -9,6 +10,7 @@ import {
   shortLivedProducerIdMin,
   transactionalProducerIdMin,
 } from '../../../protocol/core/api/producer-ids.ts'
+import { hasShare } from '../../../base/fair-share.ts'
 
 /** How long after its last batch a producer may still retry it: the longest default delivery timeout, librdkafka's. */
 export const retryWindowMs = 300_000
@@ -26,6 +28,10 @@ const evictedFraction = 1 / 8
 const shortLivedFraction = 1 / 8
 /** The first producers to arrive in a partition stay, because they were there before the flood. They still expire. */
 const incumbentFraction = 1 / 4
+
+/** Lets a user with many client IDs take three quarters of what one client ID takes half of. */
+const userWeight = 1 / 3
+const clientIdLength = 100
 
 export function isShortLived(producerId: number): boolean {
   return producerId >= shortLivedProducerIdMin && producerId < transactionalProducerIdMin
@@ -122,4 +128,63 @@ export function planProducerLevels(
     (each) => each.count - Math.max(0, each.shortLivedCount - shortLivedCount),
   )
   return { count: fairLevel(counts, keptCount), shortLivedCount }
+}
+
+/** A limit on the producers that cannot be evicted: that of a broker, or of one partition. */
+interface ProducerLimit {
+  readonly name: string
+  readonly usedCount: number
+  readonly countMax: number
+}
+
+/** `user` is undefined without authentication, since all clients would then share it. */
+interface ProducerOwner {
+  readonly user: string | undefined
+  readonly clientId: string
+}
+
+/**
+ * Decides whether a leader takes on another producer. A producer that may still retry a batch is never evicted, so when
+ * those fill a limit, new ones have to wait. The clients that added the most wait first.
+ */
+export class ProducerAdmission {
+  /** The producers that each owner added to a limit that was half full, in this retry window and the previous one. */
+  #current = new Map<string, number>()
+  #previous = new Map<string, number>()
+  #rotatedAtMs = -Infinity
+
+  /** Counts the producer if it is admitted. Otherwise returns the limit that rejects it. */
+  admit(
+    { user, clientId }: ProducerOwner,
+    limits: readonly ProducerLimit[],
+    nowMs: number,
+  ): ProducerLimit | undefined {
+    this.advance(nowMs)
+    const keys: string[] = []
+    for (const limit of limits) {
+      const { name, usedCount, countMax } = limit
+      if (usedCount < countMax / 2) continue
+      const ofClient = JSON.stringify([name, user, clientId.slice(0, clientIdLength)])
+      const ofUser = JSON.stringify([name, user])
+      const ownCount = Math.max(this.#countOf(ofClient), this.#countOf(ofUser) * userWeight)
+      if (!hasShare(ownCount, usedCount, countMax)) return limit
+      keys.push(ofClient)
+      if (user !== undefined) keys.push(ofUser)
+    }
+    for (const key of keys) this.#current.set(key, (this.#current.get(key) ?? 0) + 1)
+    return undefined
+  }
+
+  /** Forgets old admissions. */
+  advance(nowMs: number): void {
+    const ageMs = nowMs - this.#rotatedAtMs
+    if (ageMs < retryWindowMs) return
+    this.#previous = ageMs < 2 * retryWindowMs ? this.#current : new Map<string, number>()
+    this.#current = new Map()
+    this.#rotatedAtMs = nowMs
+  }
+
+  #countOf(key: string): number {
+    return (this.#current.get(key) ?? 0) + (this.#previous.get(key) ?? 0)
+  }
 }

@@ -25,8 +25,13 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import { offset, type Offset } from '../../../base/id.ts'
-import { ProducerState, type ProducerEntry, type SkippedRange } from './producer-state.ts'
-import { type SequenceRange, sequenceRangeCountMax } from './sequence-ranges.ts'
+import {
+  ProducerState,
+  type ProducerEntry,
+  type SkippedRange,
+  type SequenceRange,
+  sequenceRangeCountMax,
+} from './producer-state.ts'
 import { Transactions, type TransactionEntries } from './transactions.ts'
 
 const formats = { withoutTransactions: 1, withTransactions: 2, withSkipped: 3 } as const

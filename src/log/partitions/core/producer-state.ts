@@ -23,15 +23,8 @@ import {
   type ParsedHeader,
 } from '../../../protocol/core/record/parsed-batches.ts'
 import { isProducerReset } from '../../../protocol/core/record/producer-reset.ts'
-import { sequencePlus } from '../../../protocol/core/record/sequence.ts'
+import { sequencePlus, sequenceDistance } from '../../../protocol/core/record/sequence.ts'
 import { readMarker } from '../../../protocol/core/record/transaction-marker.ts'
-import {
-  type Duplicate,
-  duplicateOf,
-  type SequenceRange,
-  sequenceRangeCountMax,
-  withRange,
-} from './sequence-ranges.ts'
 import { Transactions } from './transactions.ts'
 import {
   crowdedCounts,
@@ -42,6 +35,11 @@ import {
   type ProducerCounts,
   retryWindowMs,
 } from './producer-eviction.ts'
+
+/** The maximum number of requests that a producer may have in flight for a partition (KIP-98). */
+export const sequenceRangeCountMax = 5
+/** Far below 2^31, so that wraparound never makes a sequence number both a duplicate and the next expected one. */
+const rangeRecordsMax = 1 << 30
 
 /** The producer and sequence numbers of one or more consecutive batches. */
 export interface ProducerAppend {
@@ -501,4 +499,60 @@ function outOfOrder(
     `sequence ${append.firstSequence} of producer ${append.producerId} ` +
     `in epoch ${append.producerEpoch}, expected ${next}`
   return { type: 'refuse', code: 'OUT_OF_ORDER_SEQUENCE_NUMBER', message }
+}
+
+/** Consecutive sequence numbers at consecutive offsets: one batch, or several that were appended back to back. */
+export interface SequenceRange {
+  readonly firstSequence: number
+  readonly recordCount: number
+  readonly baseOffset: Offset
+  /** The LogAppendTime, or -1 for CreateTime. */
+  readonly appendTimeMs: number
+}
+
+/** Where a retried batch was appended. */
+interface Duplicate {
+  readonly type: 'duplicate'
+  readonly baseOffset: Offset
+  readonly appendTimeMs: number
+}
+
+/** Finds the original offset of a retry. One range must contain all of its records. */
+function duplicateOf(
+  append: Pick<SequenceRange, 'firstSequence' | 'recordCount'>,
+  ranges: readonly SequenceRange[],
+): Duplicate | undefined {
+  for (const range of ranges) {
+    const distance = sequenceDistance(range.firstSequence, append.firstSequence)
+    if (distance + append.recordCount > range.recordCount) continue
+    const { appendTimeMs } = range
+    return { type: 'duplicate', baseOffset: offset(range.baseOffset + distance), appendTimeMs }
+  }
+  return undefined
+}
+
+/** Extends the latest range if the batch continues it. Otherwise adds a range, evicting the oldest if necessary. */
+function withRange(
+  ranges: readonly SequenceRange[],
+  next: SequenceRange,
+): readonly SequenceRange[] {
+  const last = ranges.at(-1)
+  if (last === undefined || !continues(last, next))
+    return [...ranges.slice(1 - sequenceRangeCountMax), next]
+  const count = last.recordCount + next.recordCount
+  const dropped = Math.max(0, count - rangeRecordsMax)
+  return ranges.with(-1, {
+    firstSequence: sequencePlus(last.firstSequence, dropped),
+    recordCount: count - dropped,
+    baseOffset: offset(last.baseOffset + dropped),
+    appendTimeMs: last.appendTimeMs,
+  })
+}
+
+function continues(last: SequenceRange, next: SequenceRange): boolean {
+  return (
+    last.baseOffset + last.recordCount === next.baseOffset &&
+    sequencePlus(last.firstSequence, last.recordCount) === next.firstSequence &&
+    last.appendTimeMs === next.appendTimeMs
+  )
 }

@@ -6,10 +6,11 @@
  */
 import { type Clock } from '../../../ports/clock.ts'
 import { StorageFault } from '../../../ports/fault.ts'
-import { type FileSystemSpace } from '../../../ports/file-store.ts'
+import { type FileSystemSpace, type FileStore } from '../../../ports/file-store.ts'
 import { Notifier } from '../../../runtime/notifier.ts'
 import { type StorageSettings } from '../storage-settings.ts'
-import { type BallastDeps, ballastInodeCount, ensureBallast, releaseBallast } from './ballast.ts'
+import { type Telemetry } from '../../../ports/telemetry.ts'
+import { closeOnFailure } from './close-on-failure.ts'
 
 /** `roomy`: above the reserve. `low`: below the reserve. `full`: nothing may be appended. */
 export type SpaceLevel = 'roomy' | 'low' | 'full'
@@ -30,11 +31,15 @@ const pollIntervalMs = 1000
 const pollBytes = 16 * 1024 * 1024
 const autoReserveBytesMin = 1024 * 1024 * 1024
 const autoReserveShare = 0.05
+const ballastInodeCount = 24
 /** Recovery creates the marker, journal files and LevelDB's files. */
 const inodesToOpen = 8
 /** More than the ballast has, so that producers cannot use what its release frees. */
 const reserveInodeCount = ballastInodeCount + inodesToOpen
 const ballastRetryMs = 60_000
+
+const ballastBytesName = 'ballast'
+const ballastInodesName = 'ballast-inodes'
 
 /**
  * Resolves `log.dir.reserve.bytes` for a disk of the given size. A negative value means 5% of the disk, but at least 1
@@ -216,4 +221,46 @@ export class DirectorySpace {
       telemetry.log('warn', 'no-ballast', { path, cause })
     }
   }
+}
+
+interface BallastDeps {
+  readonly files: FileStore
+  readonly telemetry: Telemetry
+  readonly path: string
+  readonly settings: StorageSettings
+}
+
+/**
+ * Creates the ballast unless it is complete. A crash or a full disk can interrupt its creation.
+ *
+ * The ballast holds disk space and inodes that are released when the disk fills up despite the reserve. That is enough
+ * to recover the directory, after which records can be deleted. The space is a file of random bytes, which no file
+ * system can compress. The inodes are empty files, which are created last.
+ */
+async function ensureBallast({ files, path, settings }: BallastDeps): Promise<void> {
+  const [bytesPath, inodesPath] = [`${path}/${ballastBytesName}`, `${path}/${ballastInodesName}`]
+  if ((await files.exists(bytesPath)) && (await files.exists(`${inodesPath}/${ballastInodeCount}`)))
+    return
+  await files.remove(inodesPath)
+  await files.remove(bytesPath)
+  const file = await files.open(bytesPath, { mode: 'create' })
+  await closeOnFailure(file, async () => file.allocate(settings.ballastBytes, 'cached', 'random'))
+  await file.close()
+  await files.makeDirectory(inodesPath)
+  for (let number = 1; number <= ballastInodeCount; number++)
+    await (await files.open(`${inodesPath}/${number}`, { mode: 'create' })).close()
+}
+
+/** Deletes the ballast, and returns true if it did. Faults are ignored, because opening the directory reports them. */
+export async function releaseBallast({ files, path, telemetry }: BallastDeps): Promise<boolean> {
+  try {
+    if (!(await files.exists(`${path}/${ballastBytesName}`))) return false
+    await files.remove(`${path}/${ballastBytesName}`)
+    await files.remove(`${path}/${ballastInodesName}`)
+  } catch (cause) {
+    if (!(cause instanceof StorageFault)) throw cause
+    return false
+  }
+  telemetry.log('warn', 'ballast-released', { path })
+  return true
 }

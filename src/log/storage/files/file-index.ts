@@ -5,7 +5,7 @@
  */
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { decodeExtent, type Extent } from '../table/extent.ts'
-import { decodeContentsRow } from '../table/file-contents.ts'
+import { decodeContentsRow } from '../table/rows.ts'
 import { extentKey, idOf, rangeOfContents, rangeOfKind } from '../table/keys.ts'
 import { allRows, pagesOf } from '../table/scan-rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'

@@ -3,7 +3,7 @@
  * into rows.
  */
 import { isShared, type Extent } from '../table/extent.ts'
-import { type ExtentRef } from '../table/file-contents.ts'
+import { type ExtentRef } from '../table/rows.ts'
 
 export interface LogExtent {
   readonly logId: number

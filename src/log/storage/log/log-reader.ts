@@ -10,13 +10,12 @@ import { retainSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { ReadScheduler } from '../files/read-scheduler.ts'
-import { type Extent } from '../table/extent.ts'
+import { type Extent, extentIndex } from '../table/extent.ts'
 import { quarantine } from '../maintenance/quarantine.ts'
 import { type CorruptRange, type LogState, logName } from './log-state.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import { extentBytesMax } from './placement.ts'
 import { Prefetcher } from './prefetcher.ts'
-import { ExtentCache } from './extent-cache.ts'
 import { ReadCache, type ReadRange } from './read-cache.ts'
 import {
   type BatchSlice,
@@ -33,6 +32,9 @@ const extentsPerSeek = 64
 
 /** A read that loses this many races with a move fails without a quarantine. */
 const readAttemptsMax = 10
+
+/** About 3 MB. A consumer may read hundreds of logs in turn. */
+const cachedExtentsMax = 16_384
 
 /** The result of `LogReader.check`. */
 export interface CheckedRange {
@@ -428,4 +430,47 @@ function assertInRange(log: LogState, from: Offset): void {
   if (from >= log.start && from <= log.end) return
   const range = `${log.start} to ${log.end}`
   throw new StorageFault('not-found', `offset ${from} is not in ${range} of ${logName(log)}`)
+}
+
+interface CachedExtents {
+  readonly layout: number
+  readonly extents: readonly Extent[]
+}
+
+/**
+ * Caches the result of the last extent lookup for each log. One table seek returns more extents than a response needs,
+ * so a sequential reader can serve its next few reads without another seek.
+ */
+class ExtentCache {
+  /** By log ID, and ordered by lookup time, oldest first. */
+  readonly #byLog = new Map<number, CachedExtents>()
+  #extentCount = 0
+
+  /**
+   * Returns the cached extents, starting with the one that contains `from`. Returns none if the log's layout has
+   * changed.
+   */
+  find(log: LogState, from: Offset): readonly Extent[] {
+    const cached = this.#byLog.get(log.logId)
+    if (cached?.layout !== log.layout) return []
+    const index = extentIndex(cached.extents, from)
+    return index < 0 ? [] : cached.extents.slice(index)
+  }
+
+  /** Caches extents together with the layout version at which they were looked up. */
+  put(log: LogState, cached: CachedExtents): void {
+    this.invalidate(log)
+    this.#byLog.set(log.logId, cached)
+    this.#extentCount += cached.extents.length
+    for (const logId of this.#byLog.keys()) {
+      if (this.#extentCount <= cachedExtentsMax) return
+      this.invalidate({ logId })
+    }
+  }
+
+  /** Forces the next read of the log to query the table. */
+  invalidate({ logId }: Pick<LogState, 'logId'>): void {
+    this.#extentCount -= this.#byLog.get(logId)?.extents.length ?? 0
+    this.#byLog.delete(logId)
+  }
 }

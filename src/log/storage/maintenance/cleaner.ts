@@ -29,13 +29,12 @@ import {
   type FilterResult,
   type InflatedBatch,
   type RetentionRules,
+  TransactionCleaning,
 } from '../../partitions/core/compaction.ts'
 import { OffsetMap } from '../../partitions/core/offset-map.ts'
-import { groupSegments } from '../../partitions/core/compaction-plan.ts'
-import { TransactionCleaning } from '../../partitions/core/transaction-cleaning.ts'
+import { groupSegments, type CompactionPlan } from '../../partitions/core/compaction-plan.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { TimeSlicer } from '../../../runtime/time-slicer.ts'
-import { type CompactionResult, type CompactionTask } from './compaction-task.ts'
 import { type LogReader } from '../log/log-reader.ts'
 import { type LogState, logName } from '../log/log-state.ts'
 import { extentBytesMax } from '../log/placement.ts'
@@ -44,6 +43,9 @@ import { type Extent } from '../table/extent.ts'
 import { type TableSegment } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type ExtentCopier, type ExtentRewriter } from './extent-rewriter.ts'
+import { type AbortedRange } from '../../partitions/core/transactions.ts'
+import { type Compressor } from '../../../ports/compressor.ts'
+import { type Throttle } from '../../../runtime/throttle.ts'
 
 const extentsPerScan = 256
 
@@ -312,4 +314,39 @@ class Compaction {
   #abortFault(reason: string): StorageFault {
     return new StorageFault('closed', `${logName(this.#log)} ${reason}`)
   }
+}
+
+/** The argument of `PartitionLog.compact`. */
+export interface CompactionTask extends Pick<CompactionPlan, 'from' | 'upTo'> {
+  /** The current time, in milliseconds since the Unix epoch. */
+  readonly nowMs: number
+  readonly deleteRetentionMs: number
+  /** Retains the tombstones from this offset on, regardless of their age. */
+  readonly keepsTombstonesFrom?: Offset | undefined
+  /** Returns another offset from which tombstones are retained. Called at most once, and only if one has expired. */
+  readonly unreadFrom?: (() => Promise<number>) | undefined
+  /** Adjacent segments are merged up to this size. */
+  readonly segmentBytes: number
+  /** The time after which the log's segments are deleted, which limits merging. Default -1: never. */
+  readonly retentionMs?: number
+  /** A time by which the records below an offset were appended. */
+  readonly appendedByMs?: (next: Offset) => number
+  /** The memory limit of the map from keys to offsets. */
+  readonly keysBytesMax: number
+  /** The seed for key hashes. Producers do not know it, so they cannot choose keys that collide. */
+  readonly seed: number
+  readonly producerEnd: BatchEnds['producerEnd']
+  /** The aborted transactions below `upTo`, whose records are removed. */
+  readonly aborted?: readonly AbortedRange[]
+  readonly compressor: Compressor
+  /** Limits the rate at which compaction reads and writes bytes. */
+  readonly throttle: Throttle
+  readonly signal: AbortSignal
+}
+
+export interface CompactionResult {
+  /** Everything below this offset is compacted. It is lower than requested if the offset map filled up. */
+  readonly cleanedTo: Offset
+  readonly bytesBefore: number
+  readonly bytesAfter: number
 }

@@ -10,8 +10,7 @@ import { type LogState } from '../log/log-state.ts'
 import { maxOffset, minOffset } from '../log/run.ts'
 import { type Extent, isShared } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
-import { type ExtentMover } from './extent-mover.ts'
-import { type ExtentRewriter } from './extent-rewriter.ts'
+import { type ExtentRewriter, type ExtentMover } from './extent-rewriter.ts'
 
 /** Above this append rate, the disk's bandwidth is left to producers. */
 const busyBytesPerMs = 8 * 1024

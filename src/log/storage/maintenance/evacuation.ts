@@ -9,8 +9,11 @@ import { type FileIndex } from '../files/file-index.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type Extent } from '../table/extent.ts'
-import { type ExtentMover } from './extent-mover.ts'
-import { type ExtentRewriter, type ExtentRewriterDeps } from './extent-rewriter.ts'
+import {
+  type ExtentRewriter,
+  type ExtentRewriterDeps,
+  type ExtentMover,
+} from './extent-rewriter.ts'
 
 /** Files are evacuated together, because each log costs two fsyncs. This limits the extents in memory. */
 const filesPerRound = 16

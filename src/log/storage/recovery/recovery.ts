@@ -8,7 +8,7 @@ import {
   type DirectoryReport,
   type UncleanLog,
 } from '../../../protocol/core/api/register-broker.ts'
-import { StorageFault } from '../../../ports/fault.ts'
+import { StorageFault, isShortage } from '../../../ports/fault.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { Notifier } from '../../../runtime/notifier.ts'
 import { Lifecycle } from '../../../runtime/lifecycle.ts'
@@ -16,8 +16,8 @@ import { CommitMark } from '../directory/commit-mark.ts'
 import { DirectoryIncarnation } from '../directory/directory-incarnation.ts'
 import { type DirectorySpace } from '../directory/directory-space.ts'
 import { type OpenDirectoryOptions } from '../directory-options.ts'
-import { type LogState } from '../log/log-state.ts'
-import { put } from '../table/log-table.ts'
+import { type LogState, logName } from '../log/log-state.ts'
+import { put, remove } from '../table/log-table.ts'
 import {
   intervalGroupOf,
   readMarker,
@@ -27,17 +27,24 @@ import {
 import { WriteGuard } from '../directory/write-guard.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { type FlushMode } from '../log-policy.ts'
-import { readRing, type RingImage } from './read-journal.ts'
+import { readRing, type RingImage, heldRun } from './read-journal.ts'
 import { readTable, type TableImage, type TableLog } from './read-table.ts'
-import { liftQuarantine } from './lift-quarantine.ts'
-import { type DirectEntry, rewriteDirect, rewriteGroup } from './rewrite-groups.ts'
-import { type JournalEntry, ringSeed } from '../journal/journal-group.ts'
+import {
+  type JournalEntry,
+  ringSeed,
+  decodeGroup,
+  groupHeadBytes,
+} from '../journal/journal-group.ts'
 import { withDescriptorRetries } from '../files/descriptor-retries.ts'
 import { type Losses, replay } from './replay.ts'
 import { logRow, type LogRow } from '../table/rows.ts'
 import { matchesRun } from '../log/run.ts'
 import { type ScannedGroup } from './scan-journal.ts'
 import { segmentHeaderBytes, SegmentFiles } from '../files/segment-files.ts'
+import { type Extent } from '../table/extent.ts'
+import { extentKey } from '../table/keys.ts'
+import { type File, writeAt } from '../../../ports/file-store.ts'
+import { closeOnFailure } from '../directory/close-on-failure.ts'
 
 /** The result of a successful recovery. */
 export interface Recovered {
@@ -64,6 +71,9 @@ interface RecoveryContext {
 
 const modes: readonly FlushMode[] = ['ack', 'interval']
 const concurrentSyncsMax = 8
+
+/** A failing disk can take many seconds for each read. After this many I/O errors, the other extents stay quarantined. */
+const ioErrorCountMax = 8
 
 /**
  * Recovers a directory whose lock the caller holds. Losses are added to `losses` even if recovery fails.
@@ -437,4 +447,101 @@ function lifecycleOf({ ports }: OpenDirectoryOptions, guard: WriteGuard): Lifecy
   return new Lifecycle(ports.telemetry, (_, cause) => {
     guard.fail(cause)
   })
+}
+
+/**
+ * Verifies the quarantined extents again when a directory is opened. A read error can be transient, and a missing file
+ * can be put back, so an extent that matches all its checksums returns to service.
+ *
+ * Returns the image without the intact extents in its quarantine, and with the repairs that remove their rows.
+ */
+async function liftQuarantine(image: TableImage, deps: IncarnationDeps): Promise<TableImage> {
+  const repairs = [...image.repairs]
+  const logs: TableLog[] = []
+  let ioErrorCount = 0
+  for (const log of image.logs) {
+    const quarantined: Extent[] = []
+    for (const extent of log.quarantined) {
+      const found = ioErrorCount < ioErrorCountMax ? await verify(extent, deps) : 'io'
+      if (found === 'io') ioErrorCount += 1
+      if (found !== 'intact') {
+        quarantined.push(extent)
+        continue
+      }
+      const { first, next } = extent
+      repairs.push(remove({ key: extentKey('quarantine', log.row.logId, next - 1) }))
+      deps.telemetry.log('info', 'quarantine-lifted', { log: logName(log.row), first, next })
+    }
+    logs.push({ ...log, quarantined })
+  }
+  return { ...image, logs, repairs }
+}
+
+async function verify(
+  extent: Extent,
+  { files }: IncarnationDeps,
+): Promise<'intact' | StorageFault['code']> {
+  const { fileId, position, length } = extent
+  try {
+    const bytes = await files.use(fileId, async (file) => file.read(position, length))
+    return matchesRun(bytes, extent, true) ? 'intact' : 'corrupt'
+  } catch (cause) {
+    if (!(cause instanceof StorageFault) || isShortage(cause)) throw cause
+    return cause.code
+  }
+}
+
+/** A group's write to a segment file. */
+type DirectEntry = Extract<JournalEntry, { kind: 'extent' }>
+
+/**
+ * Rewrites a group in its journal file, which the caller syncs. `seed` is the CRC seed of the ring.
+ *
+ * Recovery writes again each group that it keeps without proof that it is durable. After a failed sync, with any error
+ * number, the kernel marks the pages clean: reads return them, and no later sync writes them. The process may have died
+ * before it recorded that failure, so every recovery does this. The bytes do not change, so a torn write is harmless.
+ */
+async function rewriteGroup(group: ScannedGroup, seed: number): Promise<void> {
+  const { file, entries, bodiesPosition, bodiesBytes } = group
+  const headBytes = groupHeadBytes(entries.length)
+  const range = { position: bodiesPosition - headBytes, length: headBytes + bodiesBytes }
+  await rewrite(file, range, (bytes) => {
+    const bodies = bytes.subarray(headBytes)
+    return (
+      decodeGroup(bytes, 0, seed)?.crc === group.crc &&
+      entries.every((entry) => entry.kind !== 'held' || heldRun(entry, bodies) !== undefined)
+    )
+  })
+}
+
+/** Rewrites and syncs ranges of segment files. */
+async function rewriteDirect(
+  entries: readonly DirectEntry[],
+  { files, fileStore }: IncarnationDeps,
+): Promise<void> {
+  for (const [fileId, ranges] of Map.groupBy(entries, (entry) => entry.fileId)) {
+    const path = files.pathOf(fileId)
+    // Not through the cache of handles, where an `ack` log would mistake this one for a durable one.
+    const file = await fileStore.open(path, { mode: 'write' })
+    await closeOnFailure(file, async () => {
+      for (const { position, run } of ranges)
+        await rewrite({ file, path }, { position, length: run.length }, (bytes) =>
+          matchesRun(bytes, run, true),
+        )
+      await file.sync()
+    })
+    await file.close()
+  }
+}
+
+/** Verifies the bytes again, because the kernel may have evicted them since recovery decided to keep them. */
+async function rewrite(
+  { file, path }: { readonly file: File; readonly path: string },
+  { position, length }: { readonly position: number; readonly length: number },
+  isValid: (bytes: Uint8Array) => boolean,
+): Promise<void> {
+  const bytes = await file.read(position, length)
+  if (!isValid(bytes))
+    throw new StorageFault('io', `${path} changed at byte ${position} during recovery`)
+  await writeAt(file, position, [bytes])
 }

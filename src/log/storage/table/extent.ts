@@ -21,7 +21,7 @@ import { portableCrc32c } from '../../../base/crc32c.ts'
 import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { epoch, offset, type Offset } from '../../../base/id.ts'
 import { type KeyValueEntry } from '../../../ports/key-value-store.ts'
-import { correctRow } from './correct-row.ts'
+import { correctRow } from './rows.ts'
 import { extentKey } from './keys.ts'
 import { type RunSummary } from '../log/run.ts'
 

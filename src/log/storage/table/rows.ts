@@ -4,7 +4,7 @@
  */
 import { clampTimestamp } from '../../../base/timestamp.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
-import { crc32c } from '../../../base/crc32c.ts'
+import { crc32c, portableCrc32c } from '../../../base/crc32c.ts'
 import { setInt32, uint32At } from '../../../base/big-endian.ts'
 import {
   epoch,
@@ -18,7 +18,7 @@ import {
 } from '../../../base/id.ts'
 import { type EpochEntry } from '../../../protocol/core/record/epoch-history.ts'
 import { type KeyValueEntry } from '../../../ports/key-value-store.ts'
-import { batchKey, idKey, lastOffsetOf, producersKey, segmentKey } from './keys.ts'
+import { batchKey, idKey, lastOffsetOf, producersKey, segmentKey, contentsKey } from './keys.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { type ProducersSnapshot } from '../log-query.ts'
 
@@ -27,6 +27,9 @@ const crcBytes = 4
 const modes: readonly FlushMode[] = ['ack', 'interval']
 const roles: readonly LogRole[] = ['current', 'future', 'leaving']
 const reasons = [undefined, 'interval', 'corrupt'] as const
+
+/** Up to this size the correction is unique, and fewer than one in 8,000 arbitrary values seem to have one. */
+const correctableBytesMax = 128
 
 /**
  * Why a log is unclean. `interval`: the host lost power, possibly before the last writes were synced. `corrupt`:
@@ -367,7 +370,7 @@ export function isObsoleteFileRow(entry: KeyValueEntry): boolean {
   return decodeChecked(entry, () => true) === true
 }
 
-export function withChecksum(key: Uint8Array, writer: ByteWriter): KeyValueEntry {
+function withChecksum(key: Uint8Array, writer: ByteWriter): KeyValueEntry {
   const body = writer.finish()
   const value = new Uint8Array(body.length + crcBytes)
   value.set(body)
@@ -375,7 +378,7 @@ export function withChecksum(key: Uint8Array, writer: ByteWriter): KeyValueEntry
   return { key, value }
 }
 
-export function decodeChecked<T>(
+function decodeChecked<T>(
   entry: KeyValueEntry,
   read: (reader: ByteReader) => T | undefined,
 ): T | undefined {
@@ -392,4 +395,60 @@ export function decodeChecked<T>(
     if (cause instanceof MalformedBytesError) return undefined
     throw cause
   }
+}
+
+/** Corrects up to two flipped bits in the value of a row. Returns undefined if it is intact, or cannot be corrected. */
+export function correctRow({ key, value: corrupt }: KeyValueEntry): KeyValueEntry | undefined {
+  if (corrupt.length <= crcBytes || corrupt.length > correctableBytesMax) return undefined
+  const value = Uint8Array.from(corrupt)
+  const [keyCrc, crcAt] = [portableCrc32c(key), value.length - crcBytes]
+  const syndromeOf = (): number => portableCrc32c(value, keyCrc, 0, crcAt) ^ uint32At(value, crcAt)
+  const flip = (bit: number): void => {
+    value[bit >> 3] = (value[bit >> 3] ?? 0) ^ (1 << (bit & 7))
+  }
+  const syndrome = syndromeOf()
+  if (syndrome === 0) return undefined
+  // A CRC is linear, so a second flipped bit is the one whose effect is what remains after the first.
+  const bitByEffect = new Map<number, number>()
+  for (let bit = 0; bit < 8 * value.length; bit++) {
+    flip(bit)
+    const rest = syndromeOf()
+    const other = bitByEffect.get(rest)
+    if (other !== undefined) flip(other)
+    if (rest === 0 || other !== undefined) return { key, value }
+    flip(bit)
+    bitByEffect.set(rest ^ syndrome, bit)
+  }
+  return undefined
+}
+
+/** Identifies the row of an extent. */
+export interface ExtentRef {
+  readonly logId: number
+  readonly lastOffset: number
+}
+
+/**
+ * The rows that say which extents a shared file holds. Each table batch writes one for every file to which it adds
+ * extents. Its value lists their keys, and it stays unchanged until the file is deleted.
+ *
+ * The rows are hints: a listed extent may have moved, and older releases list nothing. `files/file-index.ts` verifies
+ * them.
+ */
+export function contentsRow(
+  fileId: number,
+  batchNumber: number,
+  refs: readonly ExtentRef[],
+): KeyValueEntry {
+  const writer = new ByteWriter(1 + 12 * refs.length).uint8(formatNumber)
+  for (const { logId, lastOffset } of refs) writer.uint32(logId).int64(lastOffset)
+  return withChecksum(contentsKey(fileId, batchNumber), writer)
+}
+
+export function decodeContentsRow(entry: KeyValueEntry): readonly ExtentRef[] | undefined {
+  return decodeChecked(entry, (reader) => {
+    const refs: ExtentRef[] = []
+    while (reader.remaining > 0) refs.push({ logId: reader.uint32(), lastOffset: reader.int64() })
+    return refs
+  })
 }

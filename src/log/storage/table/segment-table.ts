@@ -30,9 +30,15 @@ import {
   type TablePlan,
   addToSegment,
 } from './log-table.ts'
-import { batchRow, logRow, type LogRow, emptySegment, type TableSegment } from './rows.ts'
+import {
+  batchRow,
+  logRow,
+  type LogRow,
+  emptySegment,
+  type TableSegment,
+  contentsRow,
+} from './rows.ts'
 import { allRows, forEachRow, pagesOf } from './scan-rows.ts'
-import { contentsRow } from './file-contents.ts'
 
 /** A change to one log's rows. */
 export interface TableChange {

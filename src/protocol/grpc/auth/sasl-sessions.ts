@@ -10,7 +10,7 @@
  * instead of rejecting the new one. A client that was still there reconnects and authenticates again.
  */
 import type { Metadata } from '@grpc/grpc-js'
-import { firstOfBusiest } from '../../../base/fair-eviction.ts'
+import { firstOfBusiest } from '../../../base/fair-share.ts'
 import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import { bearerMessage } from '../../core/security/bearer.ts'
 import { readClientFirst } from '../../core/security/scram.ts'

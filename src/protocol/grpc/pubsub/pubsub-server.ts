@@ -14,7 +14,7 @@ import { anonymous, type RequestContext } from '../../core/api/request-context.t
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Compressor } from '../../../ports/compressor.ts'
 import type { OpenPartitionLeaders, PartitionLeaders } from '../../../ports/partition-leaders.ts'
-import { ByteBudget } from '../../../runtime/byte-budget.ts'
+import { ByteBudget } from '../../../runtime/semaphore.ts'
 import { failureOf } from '../../listener/dispatch.ts'
 import { admitRequest, type RequestDecoder, undecoded } from '../server/admission.ts'
 import type { GrpcListenerService } from '../server/listener-service.ts'

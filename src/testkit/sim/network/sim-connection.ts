@@ -8,7 +8,7 @@
 import { type ApiName, type Apis } from '../../../protocol/core/api/apis.ts'
 import { type Outcome, reject } from '../../../protocol/core/api/error-code.ts'
 import { rejectUnservedApi } from '../../../protocol/core/api/unserved-api.ts'
-import { type HelloAnswer } from '../../../protocol/core/api/hello.ts'
+import { type HelloAnswer, type BrokerHello, type Hello } from '../../../protocol/core/api/hello.ts'
 import { TransportFault, type TransportFaultCode } from '../../../ports/fault.ts'
 import { serveRequest } from '../../../ports/pending-response.ts'
 import {
@@ -17,10 +17,9 @@ import {
   type RequestOptions,
   type ResponseListener,
 } from '../../../ports/transport.ts'
-import { type OrderedStream, type SimLinks } from './sim-links.ts'
-import { messageCopy } from './sim-message.ts'
-import { SimRequestContext } from './sim-request-context.ts'
+import { type OrderedStream, type SimLinks, messageCopy } from './sim-links.ts'
 import { type SimProcess } from '../runtime/sim-process.ts'
+import { anonymous, type RequestContext } from '../../../protocol/core/api/request-context.ts'
 
 /** A listener that is bound to a port. */
 export interface BoundListener {
@@ -321,5 +320,47 @@ export class SimConnection {
       })
     }
     this.#deps.links.transmit(this.stream(message.api, 'back'), arrive, copy)
+  }
+}
+
+/**
+ * The context of a simulated request. As in a real context, the signals are getters, so a spread does not copy them.
+ */
+class SimRequestContext implements RequestContext {
+  readonly principal: string
+  readonly listener: string
+  readonly clientId: string
+  readonly peer: string
+  readonly deadlineAtMs: number
+  declare readonly broker?: BrokerHello
+  readonly #request: AbortController
+  readonly #connection: AbortController
+
+  constructor(options: {
+    readonly hello: Hello
+    readonly listener: string
+    readonly peer: string
+    readonly deadlineAtMs: number
+    readonly request: AbortController
+    readonly connection: AbortController
+  }) {
+    const { clientId, broker } = options.hello
+    // The simulated network has no authentication: a client with the ID `User:ann` is treated as that principal.
+    this.principal = clientId.startsWith('User:') ? clientId : anonymous
+    this.listener = options.listener
+    this.clientId = clientId
+    this.peer = options.peer
+    this.deadlineAtMs = options.deadlineAtMs
+    if (broker !== undefined) this.broker = broker
+    this.#request = options.request
+    this.#connection = options.connection
+  }
+
+  get signal(): AbortSignal {
+    return this.#request.signal
+  }
+
+  get connection(): AbortSignal {
+    return this.#connection.signal
   }
 }

@@ -1,7 +1,7 @@
 /** Counts the replication work of consecutive transactions, which limits their rate. */
 import { expect, test } from 'vitest'
 import { Accumulator } from '../../../../src/client/core/accumulator.ts'
-import { Confirmations } from '../../../../src/log/partitions/core/confirmations.ts'
+import { Confirmations } from '../../../../src/log/partitions/core/leader.ts'
 import { startCluster } from '../start-cluster.ts'
 
 test('a transaction that waits for the previous markers starts no leadership confirmation', async () => {

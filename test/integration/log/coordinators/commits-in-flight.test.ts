@@ -1,6 +1,6 @@
 /** Only a marker that ends a commit's own transaction may reject it. */
 import { expect, test } from 'vitest'
-import { CommitsInFlight } from '../../../../src/log/coordinators/commits-in-flight.ts'
+import { CommitsInFlight } from '../../../../src/log/coordinators/group-coordinator.ts'
 
 test.each([
   ['its transaction', { producerId: 7, producerEpoch: 1 }, true],

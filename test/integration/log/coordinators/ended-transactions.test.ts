@@ -1,7 +1,7 @@
 /** Tests how the group coordinator recognizes offset commits of transactions that have already ended. */
 import { expect, test } from 'vitest'
 import { type TransactionEnd } from '../../../../src/log/coordinators/core/group/offsets.ts'
-import { EndedTransactions } from '../../../../src/log/coordinators/ended-transactions.ts'
+import { EndedTransactions } from '../../../../src/log/coordinators/group-shard-service.ts'
 
 let nowMs = 0
 const clock = {

@@ -1,7 +1,7 @@
 /** Tests the settings derived for the additional broker processes of a node (`broker.processes`). */
 import { expect, test } from 'vitest'
 import { readConfig } from '../../../../src/app/config/read-config.ts'
-import { planAdditionalBrokers } from '../../../../src/app/server/additional-broker-settings.ts'
+import { planAdditionalBrokers } from '../../../../src/app/server/broker-supervisor.ts'
 
 async function plan(...set: readonly string[]): Promise<ReturnType<typeof planAdditionalBrokers>> {
   return planAdditionalBrokers((await readConfig({ set: ['broker.processes=3', ...set] })).settings)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import {
   optionsForThread,
   optionsInThread,
-} from '../../../../src/host/system/threads/token-channel.ts'
+} from '../../../../src/host/system/threads/worker-threads.ts'
 
 /** Returns the options as a worker thread receives them. */
 function transferOptions(given: object): {

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { FairShare } from '../../../../src/base/fair-share.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { reject, type Rejection } from '../../../../src/protocol/core/api/error-code.ts'
-import { TermRequest } from '../../../../src/log/state-machine/term-request.ts'
+import { TermRequest } from '../../../../src/log/state-machine/leader-term.ts'
 
 const timedOut = reject('REQUEST_TIMED_OUT', 'late')
 

@@ -290,7 +290,7 @@ async function restore(
 ): Promise<void> {
   const shell = Shell.of(command)
   const [{ restoreMetadata }, { storagePorts }, { parseSettings }] = await Promise.all([
-    import('../../../../node/restore-metadata.ts'),
+    import('../../../../node/recover-quorum.ts'),
     import('../../../server/storage-ports.ts'),
     import('../../../../config/parse.ts'),
   ])

@@ -186,7 +186,7 @@ async function replacesVoter(
   const others = initialControllers.filter((one) => one !== self)
   if (self === undefined || others.length === 0) return false
   const [{ hasBeenVoter }, { quorumPorts }] = await Promise.all([
-    import('../../../../node/used-directory-id.ts'),
+    import('../../../../node/format-node.ts'),
     import('../../../server/quorum-ports.ts'),
   ])
   const ports = quorumPorts(settings)

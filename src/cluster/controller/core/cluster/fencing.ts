@@ -7,9 +7,11 @@ import {
   type PartitionRegistration,
   type TopicImage,
 } from '../../../metadata/core/image/image.ts'
-import { type Draft } from '../decision.ts'
+import { Draft, type ClusterView, type Decision } from '../decision.ts'
 import { planChange } from '../replication/plan-change.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
+import { type BrokerEpoch, type NodeId } from '../../../../base/id.ts'
+import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 
 /** Fences a broker and removes it from all leaderships and ISRs (KIP-841). */
 export function fence(draft: Draft, broker: BrokerRegistration): void {
@@ -49,4 +51,29 @@ export function replan(
   const view = draft.view()
   const changes = partitionsWhere(view.image, matches).map((target) => planChange(view, target, {}))
   draft.add(changes.filter((change) => change !== undefined))
+}
+
+export interface FenceTarget {
+  readonly brokerId: NodeId
+  readonly brokerEpoch: BrokerEpoch
+}
+
+/**
+ * Decides to fence brokers whose sessions have expired or whose processes have crashed. Skips a broker that is already
+ * fenced or has registered with another epoch. The others leave each ISR in one step, so that all of them join the ELR.
+ */
+export function decideFence(
+  view: ClusterView,
+  targets: readonly FenceTarget[],
+): Decision<{ readonly fenced: readonly FenceTarget[] }> {
+  const brokers = targets.flatMap(({ brokerId, brokerEpoch }) => {
+    const broker = view.image.brokers.get(brokerId)
+    return broker?.epoch === brokerEpoch && !broker.isFenced ? [broker] : []
+  })
+  const draft = new Draft(view)
+  for (const broker of brokers) markFenced(draft, broker)
+  for (const broker of brokers) leaveIsrs(draft, broker)
+  return decided(draft.records(), {
+    fenced: brokers.map(({ id, epoch }) => ({ brokerId: id, brokerEpoch: epoch })),
+  })
 }

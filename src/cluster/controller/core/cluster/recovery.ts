@@ -9,8 +9,8 @@ import { epoch, partitionEpoch, type DirectoryId, type NodeId } from '../../../.
 import {
   type MetadataImage,
   type PartitionRegistration,
+  recoveryEpochStep as epochStep,
 } from '../../../metadata/core/image/image.ts'
-import { recoveryEpochStep as epochStep } from '../../../metadata/core/image/data-loss.ts'
 import { isLostLog } from '../election/log-reports.ts'
 
 const epochMax = 0x7fffffff

@@ -1,7 +1,7 @@
 /**
- * Registers a broker process (KIP-631, KIP-858). A single batch writes the new, fenced registration, removes the
- * previous incarnation from all leaderships and ISRs (it may have lost unsynced records), and removes unclean logs from
- * the ISR and ELR. All of this happens before the broker can be unfenced.
+ * Registers and unregisters a broker (KIP-631, KIP-858). A single batch writes the new, fenced registration, removes
+ * the previous incarnation from all leaderships and ISRs (it may have lost unsynced records), and removes unclean logs
+ * from the ISR and ELR. All of this happens before the broker can be unfenced.
  */
 import {
   brokerEpoch,
@@ -17,6 +17,8 @@ import {
   type RegisterBrokerResponse,
   replicaCheckpointFeature,
   type UncleanLog,
+  type UnregisterBrokerRequest,
+  type UnregisterBrokerResponse,
 } from '../../../../protocol/core/api/register-broker.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { firstLevel } from '../../../metadata/core/features.ts'
@@ -34,6 +36,9 @@ import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange, type ChangeIntent } from '../replication/plan-change.ts'
 import { type SoftState } from '../soft-state.ts'
 import { leaveIsrs, markFenced } from './fencing.ts'
+import { brokerResource } from '../../../../config/effective-config.ts'
+import { type MetadataRecord } from '../../../metadata/core/records/record.ts'
+import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 
 type RegisterContext = Pick<
   SoftState,
@@ -242,4 +247,35 @@ function movedDirectories(
   if (present === undefined || !isRemoved(present, request)) return undefined
   const next = placement.takeAmong(request.directories.map(({ directoryId }) => directoryId))
   return next === undefined ? undefined : directories.with(at, next)
+}
+
+/**
+ * Unregisters a broker that has been stopped permanently and has no replicas left. Removes the registration and the
+ * broker's configs. A running broker is rejected, because it would just register again.
+ */
+export function decideUnregister(
+  { image }: ClusterView,
+  { brokerId }: UnregisterBrokerRequest,
+): Decision<UnregisterBrokerResponse> {
+  const broker = image.brokers.get(brokerId)
+  if (broker === undefined)
+    return reject('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered.`)
+  const count = partitionsWhere(image, ({ replicas }) => replicas.includes(brokerId)).length
+  if (count > 0) {
+    const has = count === 1 ? 'a replica of 1 partition' : `replicas of ${count} partitions`
+    return reject(
+      'INVALID_REQUEST',
+      `Broker ${brokerId} still has ${has}. To drain it, run: sluice broker drain ${brokerId}`,
+    )
+  }
+  if (!broker.isFenced)
+    return reject('INVALID_REQUEST', `Broker ${brokerId} is still running. Stop its process first.`)
+  const resource = brokerResource(brokerId)
+  const records: readonly MetadataRecord[] = [
+    { type: 'unregister-broker', brokerId, brokerEpoch: broker.epoch },
+    ...Object.keys(image.configs.get(resource) ?? {}).map((key) => {
+      return { type: 'config', resource, key } as const
+    }),
+  ]
+  return decided(records, { brokerId })
 }

@@ -3,7 +3,6 @@
  * and leader changes go into the same batch (KIP-966): a lower min ISR lets the high watermark advance without the ELR,
  * and enabling unclean election gives a leaderless partition a leader.
  */
-import { rejectKeyOrderChange, rejectUnsupportedKeyOrder } from './json-key-order.ts'
 import {
   type AlterConfigsRequest,
   type AlterConfigsResponse,
@@ -17,7 +16,12 @@ import {
   topicResource,
   dynamicSetting,
 } from '../../../../config/effective-config.ts'
-import { groupResource } from '../../../../config/settings/group-settings.ts'
+import {
+  groupResource,
+  groupConfig,
+  heartbeatIntervalMsOf,
+  type TimedGroupType,
+} from '../../../../config/settings/group-settings.ts'
 import { topicConfigOf } from '../../../../config/kafka-names.ts'
 import { editList } from '../../../../config/list-edit.ts'
 import { type MetadataImage } from '../../../metadata/core/image/image.ts'
@@ -27,10 +31,20 @@ import { nodeId } from '../../../../base/id.ts'
 import { replan } from '../cluster/fencing.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
-import { checkConfig, validateCompactionLags, settingOf } from './check.ts'
-import { flushCountRecords } from './flush-count.ts'
-import { rejectGroup, rejectHeartbeatInterval } from './group.ts'
-import { firstOf, type ResourceChange, type TopicChange } from '../feature-rules.ts'
+import {
+  checkConfig,
+  validateCompactionLags,
+  settingOf,
+  flushCountRecords,
+  rejectKeyOrderChange,
+  rejectUnsupportedKeyOrder,
+} from './check.ts'
+import {
+  firstOf,
+  type ResourceChange,
+  type TopicChange,
+  type ConfigView,
+} from '../feature-rules.ts'
 import { originsKey, parseOrigins, restoreKey } from '../../../../config/record-origins.ts'
 import { isProtected, rejectIfProtected } from '../../../../config/deletion-protection.ts'
 import {
@@ -40,6 +54,7 @@ import {
 } from '../../../../config/retention-cuts.ts'
 import { isSettingKey } from '../../../../config/settings/topic-settings.ts'
 import { printSettingValue } from '../../../../config/value.ts'
+import { applyRecords } from '../../../metadata/core/delta/apply.ts'
 
 type ResourceEdit = AlterConfigsRequest['resources'][number]
 type Change = ResourceEdit['changes'][number]
@@ -268,4 +283,26 @@ function rejectRetentionCut(
   if (cut?.topic === undefined) return undefined
   const consequence = `${cut.key} cannot be changed in a way that may delete its records sooner`
   return rejectIfProtected(cut.topic, overridesOf(cut.topic), consequence)
+}
+
+/** Validates group configs beyond the type of each value. */
+function rejectGroup(name: string): Rejection | undefined {
+  return name === '' ? reject('INVALID_REQUEST', 'The group ID must not be empty.') : undefined
+}
+
+/** Rejects changes after which the coordinator would have to shorten a heartbeat interval that the group sets. */
+export function rejectHeartbeatInterval(
+  { image: before, nodeConfig }: ConfigView,
+  { resource, records }: ResourceChange,
+  type: TimedGroupType,
+): Rejection | undefined {
+  if (resource.type !== 'group') return undefined
+  const { image } = applyRecords(before, records, { offset: before.offset, epoch: before.epoch })
+  const config = groupConfig(image, nodeConfig, resource.name)
+  const key = `${type}.heartbeat.interval.ms` as const
+  const sessionKey = `${type}.session.timeout.ms` as const
+  const isSet = image.configs.get(groupResource(resource.name))?.[key] !== undefined
+  if (!isSet || heartbeatIntervalMsOf(config, type) === config[key]) return undefined
+  const message = `${key} (${config[key]}) must be at most half of ${sessionKey} (${config[sessionKey]}). Change both in one request.`
+  return reject('INVALID_CONFIG', message)
 }

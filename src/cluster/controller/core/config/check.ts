@@ -1,8 +1,13 @@
 /**
  * Validates dynamic configs: whether a key can be set on a resource, whether its value is valid, and what canonical
- * string to store.
+ * string to store. Two configs have further rules: `flush.messages`, and the field order of a topic's JSON keys. That
+ * order is set for a new topic and then kept, since another would make stored keys unreachable.
  */
-import { jsonKeyOrderKey, jsonKeyOrderSetting } from '../../../../config/json-key-order.ts'
+import {
+  jsonKeyOrderKey,
+  jsonKeyOrderSetting,
+  sortsJsonKeys,
+} from '../../../../config/json-key-order.ts'
 import { ownEntry } from '../../../../base/own-entry.ts'
 import { type ConfigResource } from '../../../../protocol/core/api/cluster-admin.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
@@ -12,7 +17,7 @@ import { groupSettings } from '../../../../config/settings/group-settings.ts'
 import { parseListenerKey } from '../../../../config/settings/listener-settings.ts'
 import { classifyKafkaKey, isIgnoredDynamicKey } from '../../../../config/kafka-keys.ts'
 import { nearestWord } from '../../../../base/nearest.ts'
-import { originsKey, originsSetting } from '../../../../config/record-origins.ts'
+import { originsKey, originsSetting, restoreKey } from '../../../../config/record-origins.ts'
 import { settings, featureClusterWideKeys } from '../../../../config/settings.ts'
 import {
   ignoredNodeSetting,
@@ -23,6 +28,12 @@ import {
   topicSettings,
 } from '../../../../config/settings/topic-settings.ts'
 import { parseSettingValue, printSettingValue } from '../../../../config/value.ts'
+import { topicResource } from '../../../../config/effective-config.ts'
+import { flushCountKey, topicConfigOf } from '../../../../config/kafka-names.ts'
+import { type MetadataImage } from '../../../metadata/core/image/image.ts'
+import { type ConfigRecord } from '../../../metadata/core/records/config.ts'
+import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
+import { requireLevel, safeDefaultsLevel } from '../../../metadata/core/features.ts'
 
 /** The canonical string to store, or a rejection. */
 export type CheckedConfig = { readonly ok: true; readonly value: string } | Rejection
@@ -132,4 +143,55 @@ function synonymOf(key: string, known: readonly string[]): string | undefined {
   const ofNode = isTopicSettingKey(key) ? topicSettings[key] : undefined
   const found = topicSettingKeys.find((each) => topicSettings[each] === key) ?? ofNode
   return found !== undefined && known.includes(found) ? found : undefined
+}
+
+/**
+ * Keeps the number that a client gave as a topic's `flush.messages`, beside the `flush=interval` that it stands for. It
+ * has no effect, but declarative tools compare what they read with what they set. Every change of `flush` replaces or
+ * removes it, so the two never contradict each other.
+ *
+ * `changes` are valid, and have the keys and values that the client sent.
+ */
+export function flushCountRecords(
+  image: MetadataImage,
+  topic: string,
+  changes: readonly { readonly key: string; readonly value?: string | undefined }[],
+): readonly ConfigRecord[] {
+  const last = changes.findLast(({ key }) => topicConfigOf(key, undefined)[0] === 'flush')
+  if (last === undefined) return []
+  const count = Number(last.value)
+  const value = Number.isSafeInteger(count) && count > 1 ? String(count) : undefined
+  const resource = topicResource(topic)
+  if (value === image.configs.get(resource)?.[flushCountKey]) return []
+  return [{ type: 'config', resource, key: flushCountKey, ...(value !== undefined && { value }) }]
+}
+
+type Configs = Readonly<Record<string, string | undefined>>
+
+/** Brokers below this level do not tell clients of the config, so their writers would disagree on the order. */
+export function rejectUnsupportedKeyOrder(
+  image: MetadataImage,
+  configs: Configs,
+): Rejection | undefined {
+  if (!sortsJsonKeys(configs)) return undefined
+  return requireLevel(image, safeDefaultsLevel, `${jsonKeyOrderKey}=sorted`)
+}
+
+/** Whether a new topic sorts its keys by default. A copy has the keys of its source, and so the config of its source. */
+export function sortsByDefault(
+  image: MetadataImage,
+  { name, configs }: { readonly name: string; readonly configs: Configs },
+  isMirror: boolean,
+): boolean {
+  if (isMirror || restoreKey in configs || jsonKeyOrderKey in configs || isInternalTopic(name))
+    return false
+  return requireLevel(image, safeDefaultsLevel, jsonKeyOrderKey) === undefined
+}
+
+export function rejectKeyOrderChange(before: Configs, after: Configs): Rejection | undefined {
+  if (sortsJsonKeys(before) === sortsJsonKeys(after)) return undefined
+  return reject(
+    'INVALID_CONFIG',
+    `${jsonKeyOrderKey} cannot be changed, because the stored keys would no longer match new ones. Create another topic with that config.`,
+  )
 }

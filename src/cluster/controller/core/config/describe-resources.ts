@@ -11,7 +11,7 @@ import { readJaasCredentials } from '../../../../protocol/core/security/jaas-con
 import { constantTimeEqual } from '../../../../protocol/core/security/scram.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { superUsersOf } from '../security/validate-acl.ts'
+import { superUsersOf } from '../security/acls.ts'
 import { settingOf } from './check.ts'
 
 export function decideDescribeResources(

@@ -26,7 +26,7 @@ import { partitionsWhere } from '../replication/partitions.ts'
 import { type ChangeIntent, planChange } from '../replication/plan-change.ts'
 import { type SoftState } from '../soft-state.ts'
 import { electionContextOf } from './election-context.ts'
-import { electByComparison } from './eligible.ts'
+import { electByComparison } from './election.ts'
 import { candidatesOf, obstacleOf } from './unclean.ts'
 
 type PartitionResult = ElectLeadersResponse['partitions'][number]

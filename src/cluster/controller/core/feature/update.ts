@@ -1,4 +1,7 @@
-/** Handles UpdateFeatures (KIP-584). All updates are applied or none, and only to levels that every node supports. */
+/**
+ * Decides the cluster's feature levels (KIP-584): the first ones, and UpdateFeatures. All updates are applied or none,
+ * and only to levels that every node supports.
+ */
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import {
   type UpdateFeaturesRequest,
@@ -17,6 +20,7 @@ import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { type SoftState, type ControllerReplica } from '../soft-state.ts'
 import { type NodeId } from '../../../../base/id.ts'
 import { type MetadataImage } from '../../../metadata/core/image/image.ts'
+import { clusterResource } from '../../../../config/effective-config.ts'
 
 export function decideUpdateFeatures(
   view: ClusterView,
@@ -139,4 +143,28 @@ function blockingController(
 /** Whether the controller has not fetched from this leader yet, in which case its log end offset is reported as 0. */
 function hasNotFetched({ logEndOffset }: ControllerReplica): boolean {
   return logEndOffset === 0
+}
+
+/**
+ * Decides the bootstrap records of a cluster, which its first active controller writes (KIP-584, KIP-966).
+ *
+ * Writes each feature's highest level, then `min.insync.replicas` (the one setting from this node's file that must be
+ * the same on all nodes; see `config/effective-config.ts`), then the operator's `initialRecords`. Produces no records
+ * if the cluster is already bootstrapped.
+ */
+export function decideBootstrap(
+  view: ClusterView,
+  initialRecords: readonly MetadataRecord[],
+): Decision<{ readonly isFirst: boolean }> {
+  if (view.image.features.has(metadataVersionFeature)) return decided([], { isFirst: false })
+  const levels = supportedFeatures.map(({ name, max: level }): MetadataRecord => ({
+    type: 'feature-level',
+    name,
+    level,
+  }))
+  const key = 'min.insync.replicas'
+  const minIsr = view.nodeConfig.settings[key]
+  const configs: readonly MetadataRecord[] =
+    minIsr === -1 ? [] : [{ type: 'config', resource: clusterResource, key, value: `${minIsr}` }]
+  return decided([...levels, ...configs, ...initialRecords], { isFirst: true })
 }

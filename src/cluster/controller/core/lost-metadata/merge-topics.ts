@@ -5,11 +5,15 @@
 import { present } from '../../../../base/assert.ts'
 import { partitionEpoch, partitionIndex } from '../../../../base/id.ts'
 import { topicResource } from '../../../../config/effective-config.ts'
-import { type PartitionRegistration, type TopicImage } from '../../../metadata/core/image/image.ts'
+import {
+  type PartitionRegistration,
+  type TopicImage,
+  type MetadataImage,
+} from '../../../metadata/core/image/image.ts'
 import { partitionRecords, topicRecords } from '../../../metadata/core/snapshot/image-records.ts'
 import { recoveredPartition } from '../cluster/recovery.ts'
-import { type Histories, type LostChange } from './histories.ts'
 import { raiseLeaderEpoch } from './skip-identifiers.ts'
+import { type MetadataRecord } from '../../../metadata/core/records/record.ts'
 
 /** Leaves room for the suffix within the 249 characters of a topic name. */
 const stemLengthMax = 230
@@ -99,4 +103,21 @@ function withReplicas(
     replicas: [...current.replicas, ...added],
     directories: [...current.directories, ...directories],
   }
+}
+
+/** The input of a merge of two metadata histories. */
+export interface Histories {
+  /** The last state that both share. It is the empty image if the intact node no longer has that state. */
+  readonly common: MetadataImage
+  /** The newest state of the intact node. */
+  readonly intact: MetadataImage
+  /** The state of the quorum. */
+  readonly live: MetadataImage
+}
+
+/** A change that the intact node has and the quorum lacks. */
+export interface LostChange {
+  readonly text: string
+  /** The records that restore it. Absent if it stays undone, and then `text` says why. */
+  readonly records?: readonly MetadataRecord[]
 }

@@ -26,9 +26,8 @@ import { type ClusterView, type Decision } from '../decision.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
-import { planChange } from '../replication/plan-change.ts'
-import { planTargetFactor } from '../topics/target-factor.ts'
-import { type Assignment } from './completion.ts'
+import { planChange, type Assignment } from '../replication/plan-change.ts'
+import { planTargetFactor } from '../topics/add-replicas.ts'
 
 type RequestedReassignment = AlterReassignmentsRequest['partitions'][number]
 type ReassignmentResult = AlterReassignmentsResponse['partitions'][number]

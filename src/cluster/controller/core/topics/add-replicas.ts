@@ -13,7 +13,7 @@ import {
   type TopicImage,
 } from '../../../metadata/core/image/image.ts'
 import { isReassigning } from '../../../metadata/core/image/reassignment.ts'
-import { hostIdOf } from '../../../metadata/core/hosts.ts'
+import { hostIdOf, countHosts } from '../../../metadata/core/hosts.ts'
 import { type PartitionChangeRecord } from '../../../metadata/core/records/partition.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
@@ -21,10 +21,19 @@ import { DirectoryPlacement } from '../placement/directories.ts'
 import { isActive } from '../replication/eligibility.ts'
 import { type SoftState } from '../soft-state.ts'
 import { brokersToPlaceOn } from './assignment.ts'
-import { configuredFactorOf, targetFactorOf } from './target-factor.ts'
+import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import { offsetsTopic, transactionsTopic } from '../../../../protocol/core/api/internal-topics.ts'
+import { requireLevel, safeDefaultsLevel } from '../../../metadata/core/features.ts'
+import { type TopicTargetFactorRecord } from '../../../metadata/core/records/topic.ts'
+import { type FactorKey, firstOf } from '../feature-rules.ts'
 
 /** Limits one batch of the metadata log. Later checks continue with the other topics. */
 const recordCountMax = 1000
+
+const factorKeys = new Map<string, FactorKey>([
+  [offsetsTopic, 'offsets.topic.replication.factor'],
+  [transactionsTopic, 'transaction.state.log.replication.factor'],
+])
 
 /** Adds missing replicas. `isWaiting` means that a broker has only just joined and may receive replicas soon. */
 export function decideAddReplicas(
@@ -135,4 +144,51 @@ class Load {
 
 function count(counts: Map<NodeId, number>, id: NodeId, by: number): void {
   counts.set(id, (counts.get(id) ?? 0) + by)
+}
+
+/** Undefined for a topic that stays as it is. */
+function targetFactorOf(view: ClusterView, topic: TopicImage): number | undefined {
+  return topic.targetFactor ?? configuredFactorOf(view, topic)
+}
+
+/** The setting for an internal topic. */
+function configuredFactorOf(view: ClusterView, topic: TopicImage): number | undefined {
+  const key = factorKeyOf(view, topic)
+  return key === undefined ? undefined : view.nodeConfig.settings[key]
+}
+
+function factorKeyOf(
+  { image, features }: ClusterView,
+  { name }: TopicImage,
+): FactorKey | undefined {
+  return factorKeys.get(name) ?? firstOf(features, (rules) => rules.factorKeyOf?.(image, name))
+}
+
+/**
+ * Keeps the growth of a topic from undoing a reassignment of one partition from `before` to `after` replicas. If the
+ * replicas go only because their brokers leave, the topic gets them back when brokers join again.
+ */
+export function planTargetFactor(
+  view: ClusterView,
+  topic: TopicImage,
+  { before, after }: { readonly before: number; readonly after: number },
+): TopicTargetFactorRecord | Rejection | undefined {
+  const target = targetFactorOf(view, topic)
+  const isInternal = configuredFactorOf(view, topic) !== undefined
+  const tooOld = requireLevel(view.image, safeDefaultsLevel, 'A target factor')
+  const record = { type: 'topic-target-factor', topicId: topic.id } as const
+  if (after >= before)
+    return isInternal && after > (topic.targetFactor ?? after)
+      ? { ...record, replicationFactor: after }
+      : undefined
+  if (after >= countHosts(brokersToPlaceOn(view.image)))
+    return target === undefined && tooOld === undefined
+      ? { ...record, replicationFactor: before }
+      : undefined
+  if (target === undefined || (isInternal && after >= target)) return undefined
+  if (tooOld === undefined) return isInternal ? { ...record, replicationFactor: after } : record
+  return reject(
+    'INVALID_REPLICATION_FACTOR',
+    `${topic.name} would grow to ${target} replicas again. Lower ${factorKeyOf(view, topic) ?? ''} on the controllers, or run: sluice features upgrade`,
+  )
 }

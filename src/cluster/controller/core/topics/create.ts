@@ -1,7 +1,6 @@
 /** Handles CreateTopics. Each topic is created atomically, with all its partitions and configs. */
 import { isUuid, topicId as toTopicId, type TopicId } from '../../../../base/id.ts'
 import { jsonKeyOrderKey } from '../../../../config/json-key-order.ts'
-import { sortsByDefault } from '../config/json-key-order.ts'
 import {
   type CreateTopicsRequest,
   type CreateTopicsResponse,
@@ -13,8 +12,7 @@ import { topicConfigOf } from '../../../../config/kafka-names.ts'
 import { type ConfigRecord } from '../../../metadata/core/records/config.ts'
 import { requireLevel, safeDefaultsLevel } from '../../../metadata/core/features.ts'
 import { countHosts } from '../../../metadata/core/hosts.ts'
-import { checkConfig } from '../config/check.ts'
-import { flushCountRecords } from '../config/flush-count.ts'
+import { checkConfig, flushCountRecords, sortsByDefault } from '../config/check.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { type SoftState } from '../soft-state.ts'

@@ -29,10 +29,10 @@ import {
   type RegisterBrokerRecord,
   type UnregisterBrokerRecord,
   type BrokerDemotionRecord,
+  type ProducerIdsRecord,
 } from '../records/broker.ts'
 import { type ConfigRecord } from '../records/config.ts'
 import { type PartitionChangeRecord, type PartitionRecord } from '../records/partition.ts'
-import { type ProducerIdsRecord } from '../records/producer-ids.ts'
 import {
   type RemoveUserScramCredentialRecord,
   type UserScramCredentialRecord,

@@ -5,8 +5,7 @@
 import { type NodeId, type TopicId, partitionKey } from '../../../../base/id.ts'
 import { type PastEvent } from '../../../../protocol/core/api/explain.ts'
 import { type PartitionChangeRecord } from '../records/partition.ts'
-import { BrokerCauses } from './broker-causes.ts'
-import { type Historian, type LogEntry } from './historian.ts'
+import { type Historian, type LogEntry, BrokerCauses } from './historian.ts'
 
 export class BrokerHistorian implements Historian {
   readonly #id: NodeId

@@ -5,8 +5,7 @@
 import { type NodeId } from '../../../../base/id.ts'
 import { type PastEvent } from '../../../../protocol/core/api/explain.ts'
 import { isRecoveryEpoch } from '../../../raft/core/recovery.ts'
-import { BrokerCauses } from './broker-causes.ts'
-import { type Historian, type LogEntry } from './historian.ts'
+import { type Historian, type LogEntry, BrokerCauses } from './historian.ts'
 
 /** If the previous controller's process is gone, the new controller fences its broker within this time. */
 const fencingWindowMs = 15_000

@@ -4,8 +4,7 @@ import { type NodeId, type TopicId } from '../../../../base/id.ts'
 import { type PastEvent } from '../../../../protocol/core/api/explain.ts'
 import { type PartitionChangeRecord, type PartitionRecord } from '../records/partition.ts'
 import { type MetadataRecord } from '../records/record.ts'
-import { BrokerCauses } from './broker-causes.ts'
-import { type Historian, type LogEntry } from './historian.ts'
+import { type Historian, type LogEntry, BrokerCauses } from './historian.ts'
 
 interface KnownPartition {
   readonly replicas: readonly NodeId[]

@@ -22,6 +22,12 @@ import {
 } from '../../../../base/id.ts'
 import { type MirrorsImage } from './mirrors.ts'
 
+/**
+ * `sluice quorum recover` raises a partition's epochs to a multiple of this. It exceeds the number of changes that one
+ * partition can see while a controller's metadata replica lags.
+ */
+export const recoveryEpochStep = 1_000_000
+
 /** The address of one broker listener. Same shape as in `protocol/core/api/endpoint.ts`. */
 export interface ListenerEndpoint {
   readonly listener: string
@@ -133,4 +139,12 @@ export interface MetadataImage {
   readonly acls: PersistentMap<string, Acl>
   /** SCRAM credentials by user name. */
   readonly users: PersistentMap<string, UserCredentials>
+}
+
+/**
+ * Counts the events after which a partition may lack records that were once committed: unclean elections and quorum
+ * recoveries.
+ */
+export function lossCountOf({ uncleanElectionCount, leaderEpoch }: PartitionRegistration): number {
+  return uncleanElectionCount + leaderEpoch - (leaderEpoch % recoveryEpochStep)
 }

@@ -1,4 +1,7 @@
-/** The metadata records that register, change and unregister brokers (KIP-631, KIP-841, KIP-858). */
+/**
+ * The metadata records that register, change and unregister brokers (KIP-631, KIP-841, KIP-858), and that allocate
+ * producer IDs to them (KIP-730).
+ */
 import {
   brokerEpoch,
   directoryId,
@@ -15,8 +18,17 @@ import {
   topicId,
   type Value,
   count,
+  producerId,
 } from '../../../../protocol/core/api/shape.ts'
 import { changes, featureLevel, numbered, port, record, times } from './layout.ts'
+
+/** Allocates a block of producer IDs to a broker. */
+export const producerIds = record('producer-ids', 15, {
+  brokerId: nodeId,
+  brokerEpoch,
+  /** The first ID of the next block. */
+  nextProducerId: producerId,
+})
 
 /** Registers a broker process, initially fenced. Its broker epoch is the offset of this record. */
 export const registerBroker = record('register-broker', 0, {
@@ -74,3 +86,5 @@ export const brokerRegistrationChange = changes('broker-registration-change', 17
   },
 })
 export type BrokerRegistrationChangeRecord = Value<typeof brokerRegistrationChange>
+
+export type ProducerIdsRecord = Value<typeof producerIds>

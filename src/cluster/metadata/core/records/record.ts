@@ -6,11 +6,11 @@ import {
   brokerRegistrationChange,
   registerBroker,
   unregisterBroker,
+  producerIds,
 } from './broker.ts'
 import { config, featureLevelChange, noOp } from './config.ts'
 import { mirrorRecordTypes } from './mirror.ts'
 import { newPartition, partitionChange } from './partition.ts'
-import { producerIds } from './producer-ids.ts'
 import {
   accessControlEntry,
   removeAccessControlEntry,

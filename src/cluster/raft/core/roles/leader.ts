@@ -20,13 +20,10 @@ import {
   type ReplicaKey,
   type SnapshotId,
 } from '../../../../protocol/core/api/quorum.ts'
-import { AddressRecorder } from '../address-recorder.ts'
 import { type VoterChange } from '../event.ts'
-import { planHighWatermark } from '../high-watermark.ts'
-import { FetchPurgatory } from '../fetch-purgatory.ts'
 import { type QuorumState } from '../quorum-state.ts'
 import { planVoterChange } from '../voter-change.ts'
-import { isSameReplica, type VoterSet } from '../voter-set.ts'
+import { isSameReplica, VoterSet } from '../voter-set.ts'
 import { type Transition, type Role } from './role.ts'
 
 interface ReplicaProgress {
@@ -71,6 +68,9 @@ const observerExpiryMs = 60_000
 const checkQuorumFactor = 1.5
 /** The time in which a voter normally sends its next fetch after a response. */
 const refetchMs = 50
+
+/** Limits the growth of the log if two copies of one voter run at different addresses. */
+const intervalMs = 1000
 
 export class Leader implements Role {
   readonly name = 'leader'
@@ -491,5 +491,120 @@ export class Leader implements Role {
       ...('snapshot' in what && { snapshot: what.snapshot }),
       ...(hasEntries && { read: { from: what.from, upTo, bytesMax: what.bytesMax } }),
     })
+  }
+}
+
+interface CommitProgress {
+  /** The synced end offset of each voter, including the leader, in any order. */
+  readonly syncedEnds: readonly Offset[]
+  /** The first offset of the leader's epoch. */
+  readonly epochStartOffset: Offset
+  /** The current high watermark. */
+  readonly highWatermark: Offset
+}
+
+/**
+ * Computes the leader's high watermark from the voters' synced end offsets. Raft §5.4.2: only an entry of the leader's
+ * own epoch is committed by counting replicas, which also commits all earlier entries. An entry of an older epoch can
+ * still be overwritten even if a majority has it. Returns the new high watermark, which is never lower than the current
+ * one.
+ */
+export function planHighWatermark(progress: CommitProgress): Offset {
+  const ends = [...progress.syncedEnds].sort((left, right) => right - left)
+  // With synced ends 9, 7 and 4, a majority (two of three) has everything below 7.
+  const majorityEnd = ends[Math.floor(ends.length / 2)]
+  if (majorityEnd === undefined || majorityEnd <= progress.epochStartOffset)
+    return progress.highWatermark
+  return offset(Math.max(majorityEnd, progress.highWatermark))
+}
+
+interface ReportedEndpoint {
+  readonly key: ReplicaKey
+  readonly endpoint: Endpoint | undefined
+}
+
+/**
+ * Records the new addresses of voters that have moved. The majorities stay the same, so one entry may change them all.
+ * Only an address in `controller.quorum.bootstrap.servers` counts, because a node may advertise one that its peers
+ * cannot reach.
+ *
+ * One leader's part. It may be polled only after an entry of that leader's epoch is committed.
+ */
+class AddressRecorder {
+  #nextAtMs = -Infinity
+
+  poll(state: QuorumState, replicas: readonly ReportedEndpoint[], nowMs: number): void {
+    if (nowMs < this.#nextAtMs || !state.isVoterSetCommitted()) return
+    const { voters } = state.voters()
+    const next = voters.map((voter) => {
+      const [recorded] = voter.endpoints
+      const reported = isSameReplica(voter, state.local)
+        ? state.localEndpoint
+        : replicas.find(({ key }) => isSameReplica(key, voter))?.endpoint
+      if (recorded === undefined || recorded.listener !== reported?.listener) return voter
+      const isReported = ({ host, port }: Pick<Endpoint, 'host' | 'port'>): boolean =>
+        host === reported.host && port === reported.port
+      const hasMoved = !isReported(recorded) && state.listedAddresses.some(isReported)
+      return hasMoved ? { ...voter, endpoints: [reported] } : voter
+    })
+    if (next.every((voter, index) => voter === voters[index])) return
+    state.appendVoters(new VoterSet(next))
+    this.#nextAtMs = nowMs + intervalMs
+  }
+}
+
+interface DelayedQuorumFetch {
+  readonly requestId: number
+  readonly replica: ReplicaKey
+  readonly fetchOffset: Offset
+  readonly highWatermark: Offset
+  readonly bytesMax: number
+  readonly deadlineAtMs: number
+}
+
+/**
+ * The leader's fetch purgatory, which holds long-poll fetches that found no new data. A fetch completes on an append,
+ * when the high watermark passes the one that the fetcher knows (KIP-1166), at its deadline, or when the leader steps
+ * down.
+ */
+class FetchPurgatory {
+  #waiting: DelayedQuorumFetch[] = []
+
+  /** The earliest deadline, or `Infinity` if no fetch is waiting. */
+  nextDeadlineMs(): number {
+    return this.#waiting.reduce((least, one) => Math.min(least, one.deadlineAtMs), Infinity)
+  }
+
+  /** Adds a fetch. Removes and returns any earlier fetch from the same replica, which the caller must complete. */
+  add(fetch: DelayedQuorumFetch): readonly DelayedQuorumFetch[] {
+    const earlier = this.#take((one) => isSameReplica(one.replica, fetch.replica))
+    this.#waiting.push(fetch)
+    return earlier
+  }
+
+  /** Removes and returns the fetches for which there are new records or a higher high watermark. */
+  takeSatisfied(log: {
+    readonly logEndOffset: Offset
+    readonly highWatermark: Offset
+  }): readonly DelayedQuorumFetch[] {
+    return this.#take(
+      (one) => one.fetchOffset < log.logEndOffset || one.highWatermark < log.highWatermark,
+    )
+  }
+
+  /** Removes and returns the fetches whose deadline has passed. */
+  takeExpired(nowMs: number): readonly DelayedQuorumFetch[] {
+    return this.#take((one) => one.deadlineAtMs <= nowMs)
+  }
+
+  takeAll(): readonly DelayedQuorumFetch[] {
+    return this.#take(() => true)
+  }
+
+  #take(matches: (fetch: DelayedQuorumFetch) => boolean): readonly DelayedQuorumFetch[] {
+    if (this.#waiting.length === 0) return []
+    const taken = this.#waiting.filter(matches)
+    if (taken.length > 0) this.#waiting = this.#waiting.filter((one) => !taken.includes(one))
+    return taken
   }
 }

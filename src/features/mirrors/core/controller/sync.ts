@@ -30,7 +30,7 @@ import {
   type Decision,
   Draft,
 } from '../../../../cluster/controller/core/decision.ts'
-import { validateAcl } from '../../../../cluster/controller/core/security/validate-acl.ts'
+import { validateAcl } from '../../../../cluster/controller/core/security/acls.ts'
 import { type SoftState } from '../../../../cluster/controller/core/soft-state.ts'
 import {
   growTopic,

@@ -1,11 +1,16 @@
 /**
- * Aborts a hanging transaction at an operator's request (`kafka-transactions.sh abort`, KIP-664). Writing a marker to
- * one partition would break atomicity if the producer later committed, so all coordinators are queried first. A
+ * Finds and aborts a hanging transaction at an operator's request (`kafka-transactions.sh`, KIP-664). Writing a marker
+ * to one partition would break atomicity if the producer later committed, so all coordinators are queried first. A
  * coordinator that has the transaction open aborts all of it. The marker is written directly only if no coordinator has
  * it in progress.
  */
 import { type NodeId, type PartitionIndex } from '../../../../base/id.ts'
-import { type ActiveProducer } from '../../../../protocol/core/api/describe-producers.ts'
+import {
+  type ActiveProducer,
+  type DescribedProducers,
+  type DescribeProducersRequest,
+  type DescribeProducersResponse,
+} from '../../../../protocol/core/api/describe-producers.ts'
 import {
   type ItemError,
   type Outcome,
@@ -17,6 +22,7 @@ import { type ProducerIdentity } from '../../../../protocol/core/api/producer-id
 import { type ListTransactionsResponse } from '../../../../protocol/core/api/transactions.ts'
 import { type RequestOptions } from '../../../../ports/transport.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
+import { notHosted } from '../leader-checks.ts'
 
 interface AbortRequest {
   readonly marker: ProducerIdentity
@@ -125,4 +131,27 @@ const noCoordinator = reject(
 function noResponse(id: NodeId): Rejection {
   const message = `Broker ${id} does not respond, and it may be the transaction coordinator.`
   return reject('COORDINATOR_NOT_AVAILABLE', message)
+}
+
+/** Handles DescribeProducers. Followers can respond too, because every replica rebuilds producer state from its log. */
+export function describeProducers(
+  deps: BrokerDeps,
+  { partitions }: DescribeProducersRequest,
+): Outcome<DescribeProducersResponse> {
+  return {
+    ok: true,
+    value: { partitions: partitions.map((entry) => describePartition(deps, entry)) },
+  }
+}
+
+function describePartition(
+  deps: BrokerDeps,
+  entry: DescribeProducersRequest['partitions'][number],
+): DescribedProducers {
+  const hosted = deps.partitions.find(entry)
+  if (hosted === undefined) return { ...entry, error: notHosted(deps, entry), producers: [] }
+  const producers = hosted.producers.describe()
+  if (producers !== undefined) return { ...entry, producers }
+  const message = `${hosted.topicName}-${entry.partition} is still loading its producer state`
+  return { ...entry, error: { code: 'LEADER_NOT_AVAILABLE', message }, producers: [] }
 }

@@ -1,6 +1,7 @@
 /**
- * Handles DescribeConfigs from the latest image and this node's static settings. Only a broker itself knows its static
- * settings, so a request about another broker is rejected with that broker's ID.
+ * Handles the requests about configs and feature levels. DescribeConfigs reads the latest image and this node's static
+ * settings. Only a broker itself knows its static settings, so a request about another broker is rejected with that
+ * broker's ID.
  */
 import { unreachable } from '../../../../base/assert.ts'
 import {
@@ -8,6 +9,8 @@ import {
   type ConfigResource,
   type DescribeConfigsRequest,
   type DescribeConfigsResponse,
+  type AlterConfigsRequest,
+  type AlterConfigsResponse,
 } from '../../../../protocol/core/api/cluster-admin.ts'
 import { type ItemError, type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { describeQuotas, quotaEntityOf } from '../../../../config/client-quotas.ts'
@@ -15,6 +18,13 @@ import { describeNodeConfig, describeTopicConfig } from '../../../../config/effe
 import { describeGroupConfig } from '../../../../config/settings/group-settings.ts'
 import { originalReplicas } from '../../../../cluster/metadata/core/image/reassignment.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
+import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
+import { ignoredDoc } from '../../../../config/define.ts'
+import { settingOf } from '../../../../cluster/controller/core/config/check.ts'
+import { whenApplied } from '../catch-up.ts'
+import { forward } from '../forward.ts'
+import { type DescribeFeaturesResponse } from '../../../../protocol/core/api/features.ts'
+import { describeFeatures as featuresOf } from '../../../../cluster/metadata/core/features.ts'
 
 type ConfigDeps = Pick<BrokerDeps, 'metadata' | 'nodeConfig'>
 
@@ -79,4 +89,37 @@ function describe(deps: ConfigDeps, resource: ConfigResource): readonly ConfigEn
     default:
       return unreachable(resource.type)
   }
+}
+
+/** Forwards AlterConfigs to the controller, and logs the configs that it accepted although they have no effect. */
+export async function alterConfigs(
+  deps: BrokerDeps,
+  request: AlterConfigsRequest,
+  context: RequestContext,
+): Promise<Outcome<AlterConfigsResponse>> {
+  const outcome = await forward(deps, 'alter-configs', request, context)
+  if (!outcome.ok || request.validateOnly) return outcome
+  const ignored = request.resources.flatMap(({ resource, changes }, index) => {
+    if (outcome.value.resources[index]?.error !== undefined) return []
+    return changes.flatMap(({ key, value }) => {
+      const found = settingOf(resource, key)
+      return value !== undefined && found.ok && found.setting.doc === ignoredDoc ? key : []
+    })
+  })
+  if (ignored.length > 0)
+    deps.ports.telemetry.log('warn', 'configs-ignored', {
+      keys: [...new Set(ignored)],
+      why: ignoredDoc,
+    })
+  // A share group's first fetch stores its start offset permanently, according to the leader's image.
+  const hasGroup = request.resources.some(({ resource }) => resource.type === 'group')
+  return hasGroup ? whenApplied(deps, outcome, context) : outcome
+}
+
+/** Handles DescribeFeatures: returns the cluster's feature levels from the latest image. */
+export function describeFeatures(
+  deps: Pick<BrokerDeps, 'metadata'>,
+): Outcome<DescribeFeaturesResponse> {
+  const image = deps.metadata.current()
+  return { ok: true, value: { metadataOffset: image.offset, features: featuresOf(image) } }
 }

@@ -1,6 +1,7 @@
 /**
- * Handles `explain`, which lists the recent events of a resource and their causes. It rereads the metadata log for each
- * request, so no separate history is stored. Coordinators handle the requests about groups and transactions.
+ * Handles the two diagnostic requests. `describe-health` reports the present, and `explain` lists the recent events of
+ * a resource and their causes. It rereads the metadata log for each request, so no separate history is stored.
+ * Coordinators handle the requests about groups and transactions.
  */
 import { isInt32Count, nodeId, offset, type Offset } from '../../../../base/id.ts'
 import {
@@ -29,11 +30,21 @@ import {
 import { readRecords } from '../../../../protocol/core/record/batch-reader.ts'
 import { decodeControlRecord } from '../../../../protocol/core/record/control-record.ts'
 import { type HandlerDeps } from '../handler-deps.ts'
+import { type BrokerHealth, dutyConditions } from '../../../../protocol/core/api/health.ts'
+import {
+  clockHealth,
+  diskHealth,
+  replicaHealth,
+  erasureHealth,
+} from '../../../../cluster/health/core/duty-report.ts'
+import { describeHang } from '../../../../runtime/disk-hang.ts'
 
 /** A request reads at most this many of the latest metadata records, in chunks. That takes a few hundred ms. */
 const recordCountMax = 200_000
 /** A response holds at most this many of the latest events. */
 const eventCountMax = 200
+
+const dutyOrder = Object.keys(dutyConditions)
 
 export async function explain(
   deps: HandlerDeps,
@@ -124,4 +135,34 @@ function entriesIn(bytes: Uint8Array, after: Offset): readonly LogEntry[] {
     }
   })
   return entries
+}
+
+/**
+ * Handles `describe-health`: collects the state of this broker's background duties, which `cluster/health/core` and the
+ * features evaluate.
+ */
+export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
+  const reports = deps.services.all.flatMap((service) => service.health?.() ?? [])
+  const duties = [
+    ...reports.flatMap((report) => report.duties),
+    erasureHealth(deps.erasure.state()),
+    replicaHealth(deps.identity.nodeId, deps.diverged.list(), deps.repairer.list()),
+    clockHealth(deps.clocks.status()),
+    diskHealth(deps.identity.nodeId, deps.io.hungOperations().map(describeHang)),
+  ].filter((duty) => duty !== undefined)
+  const certificate = deps.ports.listeners.firstExpiry?.()
+  const problems = deps.ports.handshakes?.problems() ?? []
+  const repairedRangeCount = deps.repairer.repairedCount()
+  return {
+    ok: true,
+    value: {
+      ...reports.reduce((all, report) => ({ ...all, ...report }), {}),
+      duties: duties.toSorted(
+        (one, other) => dutyOrder.indexOf(one.duty) - dutyOrder.indexOf(other.duty),
+      ),
+      ...(certificate && { certificate }),
+      ...(problems.length > 0 && { handshakes: { problems } }),
+      ...(repairedRangeCount > 0 && { repairedRangeCount }),
+    },
+  }
 }

@@ -1,7 +1,7 @@
 /**
- * Types and helpers shared by the partition assignors. With the consumer protocol (KIP-848), the coordinator runs the
- * assignor. With the classic protocol, the group leader runs it on the client. Topics are opaque strings here: clients
- * pass topic names, and the coordinator passes topic IDs.
+ * What all partition assignors share, and the two simple ones, `range` and `roundrobin`. With the consumer protocol
+ * (KIP-848), the coordinator runs the assignor. With the classic protocol, the group leader runs it on the client.
+ * Topics are opaque strings here: clients pass topic names, and the coordinator passes topic IDs.
  */
 
 /** Partitions by topic, in ascending order. Topics without partitions are omitted. */
@@ -34,7 +34,7 @@ export type Assignment = ReadonlyMap<string, TopicPartitions>
 /**
  * Sorts static members first, by instance ID, then dynamic members by member ID. Strings compare by UTF-16 code units.
  */
-export function sortMembers(members: readonly AssignorMember[]): AssignorMember[] {
+function sortMembers(members: readonly AssignorMember[]): AssignorMember[] {
   return [...members].sort((left, right) => {
     if (left.instanceId !== undefined && right.instanceId !== undefined) {
       return left.instanceId < right.instanceId ? -1 : 1
@@ -67,4 +67,46 @@ export class AssignmentBuilder {
     }
     return this.#byMember
   }
+}
+
+/**
+ * The `range` assignor splits each topic into contiguous ranges, one per subscriber, in member order. Topics with equal
+ * partition counts are split identically, so a member that joins two topics by key gets the same partitions of both. It
+ * follows Kafka's client-side and server-side `RangeAssignor`. For example, 7 partitions and 3 subscribers give the
+ * ranges 0-2, 3-4 and 5-6.
+ */
+export function assignRange({ topics, members }: AssignorInput): Assignment {
+  const ordered = sortMembers(members)
+  const builder = new AssignmentBuilder(members)
+  for (const [topic, partitionCount] of topics) {
+    const subscribers = ordered.filter((member) => member.topics.includes(topic))
+    const size = Math.floor(partitionCount / subscribers.length)
+    const largerCount = partitionCount % subscribers.length
+    let next = 0
+    for (const [index, { id }] of subscribers.entries()) {
+      const end = next + size + (index < largerCount ? 1 : 0)
+      while (next < end) builder.assign(id, topic, next++)
+    }
+  }
+  return builder.build()
+}
+
+/**
+ * The `roundrobin` assignor hands out all partitions to the members in turn, topic by topic. It follows Kafka's
+ * `RoundRobinAssignor`. A member that does not subscribe to the current partition's topic skips its turn.
+ */
+export function assignRoundRobin({ topics, members }: AssignorInput): Assignment {
+  const ordered = sortMembers(members)
+  const builder = new AssignmentBuilder(members)
+  let turn = 0
+  for (const topic of [...topics.keys()].sort()) {
+    if (!members.some((member) => member.topics.includes(topic))) continue
+    const partitionCount = topics.get(topic) ?? 0
+    for (let partition = 0; partition < partitionCount;) {
+      const member = ordered[turn++ % ordered.length]
+      if (member?.topics.includes(topic) !== true) continue
+      builder.assign(member.id, topic, partition++)
+    }
+  }
+  return builder.build()
 }

@@ -36,20 +36,14 @@ import {
   type StateMachine,
 } from '../../../state-machine/core/state-machine.ts'
 import {
-  isAbortedByCoordinator,
-  isCurrentInstance,
-  isSameProducer,
-  rejectFenced,
-} from './fencing.ts'
-import {
   isEnding,
   isOpen,
   mergeTopics,
   type Transaction,
   type TransactionRecord,
 } from './transaction.ts'
-import { assertTransition } from './transitions.ts'
 import { entryBytes } from '../state-budget.ts'
+import { assert } from '../../../../base/assert.ts'
 
 /** An InitProducerId request for a transactional ID. */
 export interface InitTransactionsRequest {
@@ -462,4 +456,87 @@ function isPreviousProducer(from: ProducerIdentity, known: Transaction): boolean
 export function concurrentTransactions(transactionalId: string): Rejection {
   const message = `The last transaction of “${transactionalId}” is still being ended: try again shortly.`
   return reject('CONCURRENT_TRANSACTIONS', message)
+}
+
+function isSameProducer(one: ProducerIdentity, other: ProducerIdentity): boolean {
+  return one.producerId === other.producerId && one.producerEpoch === other.producerEpoch
+}
+
+/** Whether the current instance may hold this producer ID and epoch. */
+function isCurrentInstance(from: ProducerIdentity, known: Transaction): boolean {
+  const { resumableFrom: oldest } = known
+  if (isSameProducer(from, known) || isSameProducer(from, oldest)) return true
+  if (from.producerId === known.nextProducerId) return true
+  if (from.producerId !== known.producerId || oldest.producerId !== known.producerId) return false
+  return oldest.producerEpoch < from.producerEpoch && from.producerEpoch < known.producerEpoch
+}
+
+/**
+ * Whether the identity with which a producer resumes had expired. A retry finds the new producer ID of its first attempt,
+ * which names no predecessor, unlike the replacement of an ID whose epochs are exhausted.
+ */
+export function hasExpired(
+  { producerId }: ProducerIdentity,
+  known: Transaction | undefined,
+): boolean {
+  if (known === undefined) return true
+  return (
+    known.producerEpoch === 0 &&
+    known.producerId !== producerId &&
+    known.previousProducerId !== producerId
+  )
+}
+
+/** Whether the coordinator aborted the last transaction without a request from its producer. */
+function isAbortedByCoordinator({ state, hasNewEpoch, raisesEpoch }: Transaction): boolean {
+  return (state === 'prepare-abort' || state === 'complete-abort') && hasNewEpoch && !raisesEpoch
+}
+
+/**
+ * Rejects a request with an old epoch, and says whether its producer can recover.
+ *
+ * The epoch alone does not distinguish the current producer instance from those that it has replaced: a timeout, an
+ * operator's abort or a lost response also leaves the current instance with an old epoch. Invariant: once the
+ * InitProducerId of a newer instance is in the log, no older instance gets an epoch (KIP-360, KIP-588).
+ */
+function rejectFenced(from: TransactionIdentity, known: Transaction): Rejection {
+  const { transactionalId: id } = from
+  const message = !isCurrentInstance(from, known)
+    ? `Another producer has “${id}” now, in epoch ${known.producerEpoch}, so this one is fenced permanently. Close it. Producers that run at the same time need different transactional IDs.`
+    : isAbortedByCoordinator(known)
+      ? `The open transaction of “${id}” was aborted: it took longer than its ${known.timeoutMs} ms, or an operator aborted it. The producer can start a new transaction. For the cause, run: sluice why transaction ${id}`
+      : `The transaction of “${id}” in epoch ${from.producerEpoch} has already ended. The producer can start a new transaction.`
+  return reject('PRODUCER_FENCED', message)
+}
+
+/**
+ * Asserts that a decision changes a transactional ID only in a permitted way, like Kafka's `validPreviousStates`.
+ * Replay is not checked, because compaction removes the records between two states. `after` is undefined for a
+ * tombstone.
+ */
+function assertTransition(before: Transaction, after: Transaction | undefined): void {
+  if (after === undefined || after.state === 'empty') {
+    // A record of an empty ID may list partitions, which `decideNotBegun` clears without changing the state.
+    const isKept = after?.state === before.state
+    assert(isKept || !(isOpen(before) || isEnding(before)), 'a transaction ends without markers')
+    if (after === undefined) return
+  }
+  assert(
+    after.producerId === before.producerId
+      ? after.producerEpoch >= before.producerEpoch ||
+          after.previousProducerId === before.producerId
+      : after.previousProducerId === before.producerId,
+    'the epoch of a producer decreases, or its ID is replaced without a trace',
+  )
+  if (isEnding(after)) {
+    assert(!isEnding(before), 'the outcome of a transaction is decided twice')
+    assert(after.state === 'prepare-abort' || isOpen(before), 'a commit has no open transaction')
+    assert(after.topics === before.topics, 'a partition of a transaction gets no marker')
+  } else if (after.state === 'complete-commit' || after.state === 'complete-abort') {
+    const prepared = after.state === 'complete-commit' ? 'prepare-commit' : 'prepare-abort'
+    assert(
+      before.state === prepared || before.state === after.state,
+      'a transaction completes with another outcome than was decided',
+    )
+  }
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { levelStores } from '../../../../../src/host/leveldb/level-stores.ts'
-import { RangeReader } from '../../../../../src/log/storage/recovery/range-reader.ts'
+import { RangeReader } from '../../../../../src/log/storage/recovery/read-table.ts'
 import { allRows } from '../../../../../src/log/storage/table/scan-rows.ts'
 
 const keyOf = (number: number): Uint8Array => Uint8Array.of(number >> 8, number & 255)

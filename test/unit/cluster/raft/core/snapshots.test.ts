@@ -4,11 +4,12 @@ import { epoch, offset } from '../../../../../src/base/id.ts'
 import { type SnapshotId } from '../../../../../src/protocol/core/api/quorum.ts'
 import { planStart, type LogStart } from '../../../../../src/cluster/raft/core/raft-start.ts'
 import {
+  logBeginning,
+  Snapshots,
   isTrimDue,
   isSnapshotDue,
   msToSnapshot,
-} from '../../../../../src/cluster/raft/core/snapshot-policy.ts'
-import { logBeginning, Snapshots } from '../../../../../src/cluster/raft/core/snapshots.ts'
+} from '../../../../../src/cluster/raft/core/snapshots.ts'
 import { EpochHistory } from '../../../../../src/protocol/core/record/epoch-history.ts'
 
 function id(last: number, end: number): SnapshotId {

@@ -9,7 +9,7 @@ import { type ConsumerGroupHeartbeatRequest } from '../../../../../src/protocol/
 import { type GroupMemberIdentity } from '../../../../../src/protocol/core/api/group-offsets.ts'
 import { type TransactionIdentity } from '../../../../../src/protocol/core/api/transactions.ts'
 import { ClassicGroup } from '../../../../../src/log/coordinators/core/group/classic/classic-group.ts'
-import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-rules.ts'
 import {
   decideCommitOffsets,
   decideDeleteOffsets,

@@ -1,6 +1,6 @@
 /** Tests that a consumer group member that missed a heartbeat response gets its assignment again. */
 import { expect, test } from 'vitest'
-import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-rules.ts'
 import { CoordinatorFixture } from './coordinator-fixture.ts'
 
 const caller = { clientId: 'c', host: 'h:1', newMemberId: '' }

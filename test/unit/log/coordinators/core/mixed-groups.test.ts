@@ -6,7 +6,7 @@ import {
   decideJoinConsumerGroup,
   decideSyncConsumerGroup,
 } from '../../../../../src/log/coordinators/core/group/classic/classic-bridge.ts'
-import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-rules.ts'
 import { type ConsumerGroup } from '../../../../../src/log/coordinators/core/group/consumer/consumer-group.ts'
 import { GroupStateMachine } from '../../../../../src/log/coordinators/core/group/group-state-machine.ts'
 import {

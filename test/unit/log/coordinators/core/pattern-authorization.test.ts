@@ -1,7 +1,7 @@
 /** Tests that a member's subscription pattern matches only the topics that it is authorized to read. */
 import { expect, test } from 'vitest'
 import { type TopicId } from '../../../../../src/base/id.ts'
-import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../../../../src/log/coordinators/core/group/consumer/consumer-rules.ts'
 import { CoordinatorFixture, topicIdOf, codec } from './coordinator-fixture.ts'
 
 const names = ['a', 'b', 'c']

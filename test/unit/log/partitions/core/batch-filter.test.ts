@@ -17,8 +17,8 @@ import {
   filterBatch,
   type RetentionRules,
   type FilterResult,
+  TransactionCleaning,
 } from '../../../../../src/log/partitions/core/compaction.ts'
-import { TransactionCleaning } from '../../../../../src/log/partitions/core/transaction-cleaning.ts'
 import { keyedBatch } from '../../../../sim/scenarios/storage/keyed-log.ts'
 
 test('a tombstone after the mapped range gets no delete horizon yet', () => {

@@ -7,7 +7,7 @@ import { PendingResponse } from '../../../../../src/ports/pending-response.ts'
 import { type Channel, type ListenOptions } from '../../../../../src/ports/transport.ts'
 import { type RequestHandler } from '../../../../../src/ports/request-handler.ts'
 import { SimMachine } from '../../../../../src/testkit/sim/runtime/sim-machine.ts'
-import { messageCopy } from '../../../../../src/testkit/sim/network/sim-message.ts'
+import { messageCopy } from '../../../../../src/testkit/sim/network/sim-links.ts'
 import { SimNetwork } from '../../../../../src/testkit/sim/network/sim-network.ts'
 import { SimScheduler } from '../../../../../src/testkit/sim/runtime/sim-scheduler.ts'
 

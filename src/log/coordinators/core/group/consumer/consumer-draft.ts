@@ -7,8 +7,8 @@ import {
   type Assignment,
   type AssignorInput,
   type TopicPartitions,
+  assignRange,
 } from '../../assignor/assignor.ts'
-import { assignRange } from '../../assignor/range.ts'
 import { assignSticky } from '../../assignor/sticky.ts'
 import {
   consumerTarget,

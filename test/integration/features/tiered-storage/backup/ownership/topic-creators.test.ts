@@ -30,7 +30,7 @@ test('every file that creates a topic is one whose topics the application has', 
     'features/schemas/core/controller.ts',
     'features/streams/broker/streams-groups.ts',
     'features/streams/client/plan/task-planner.ts',
-    'log/broker/handlers/auto-create.ts',
+    'log/broker/handlers/metadata.ts',
     'log/broker/handlers/find-coordinator.ts',
     'node/client/audit-topic.ts',
   ])

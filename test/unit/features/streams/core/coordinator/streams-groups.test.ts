@@ -9,7 +9,7 @@ import {
   type StreamsGroupHeartbeatResponse,
 } from '../../../../../../src/features/streams/core/api/streams-groups.ts'
 import { type SubtopologySpec } from '../../../../../../src/protocol/core/api/streams-tasks.ts'
-import { decideConsumerGroupHeartbeat } from '../../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../../../../../src/log/coordinators/core/group/consumer/consumer-rules.ts'
 import { planTopology } from '../../../../../../src/features/streams/core/coordinator/plan-topology.ts'
 import { decideStreamsGroupHeartbeat } from '../../../../../../src/features/streams/core/coordinator/streams-decisions.ts'
 import { tasksIn } from '../../../../../../src/features/streams/core/coordinator/tasks.ts'
