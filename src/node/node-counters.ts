@@ -13,7 +13,7 @@ import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type Metric, metric, type Telemetry } from '../ports/telemetry.ts'
 import { type RequestProtocol } from '../ports/transport.ts'
-import { Histogram, Counter } from '../runtime/histogram.ts'
+import { Histogram, Counter } from '../runtime/metrics.ts'
 
 interface RequestCounts {
   readonly latency: Readonly<Record<RequestProtocol, Histogram>>

@@ -39,7 +39,7 @@ import {
   metadataPolicy,
   metadataStorageSettings,
 } from '../log/storage/storage-settings.ts'
-import { awaitQuorum, explainNoLeader, CatchUpTracker, explainDemotion } from './await-quorum.ts'
+import { awaitQuorum, explainNoLeader, CatchUpTracker, explainDemotion } from './startup-waits.ts'
 import { BrokerHost, type BrokerHostStatus } from './broker-host.ts'
 import {
   checkDataDirectories,

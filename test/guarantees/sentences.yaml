@@ -445,7 +445,7 @@
     - file: integration/log/broker/storage/erasure
       title: removed records leave every file of every replica within log.erasure.delay.ms
       mutant:
-        - log/broker/erasure-manager.ts
+        - log/broker/replicas/erasure-manager.ts
         - '? startMs + intervalMs :'
         - '? startMs + 3 * intervalMs :'
     - file: integration/app/doctor/duties
@@ -476,7 +476,7 @@
     - file: integration/client/delivery
       title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
       mutant:
-        - 'log/partitions/core/producer-state.ts'
+        - 'log/partitions/core/producers/producer-state.ts'
         - '?? outOfOrder(append, next)'
         - "?? { type: 'accept' }"
 
@@ -514,7 +514,7 @@
     - file: integration/log/broker/idempotence
       title: a flood of producers is throttled, other clients keep writing, and every acknowledged batch is deduplicated after a failover
       mutant:
-        - log/partitions/core/producer-eviction.ts
+        - log/partitions/core/producers/producer-eviction.ts
         - if (usedCount < countMax / 2) continue
         - continue
     - file: integration/features/tiered-storage/tiered/leaders
@@ -748,7 +748,7 @@
     - file: integration/log/broker/storage/corrupt-markers
       title: a transaction with a corrupt marker does not block read_committed consumers after it
       mutant:
-        - 'log/partitions/core/transactions.ts'
+        - 'log/partitions/core/producers/transactions.ts'
         - 'this.#open.clear()'
         - ''
 

@@ -8,8 +8,11 @@ import { offset } from '../../src/base/id.ts'
 import {
   decodeProducers,
   encodeProducers,
-} from '../../src/log/partitions/core/producer-snapshot.ts'
-import { ProducerState, type ProducerAppend } from '../../src/log/partitions/core/producer-state.ts'
+} from '../../src/log/partitions/core/producers/producer-snapshot.ts'
+import {
+  ProducerState,
+  type ProducerAppend,
+} from '../../src/log/partitions/core/producers/producer-state.ts'
 
 /** One record of the model's log. Undefined stands for a record without a producer ID. */
 type LogRecord =

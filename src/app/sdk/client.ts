@@ -21,7 +21,7 @@ import {
   countReceivedBytes,
   keepFreedMemory,
   markUntransferable,
-} from '../../host/system/memory/minor-gc.ts'
+} from '../../host/system/memory/fetch-buffers.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { withOptionChecks } from '../../client/admin/admin-options.ts'
 import { type Admin } from '../../client/admin/admin.ts'

@@ -26,7 +26,7 @@ import { type ListenOptions } from '../../ports/transport.ts'
 import { hostPorts } from '../../features/host.ts'
 import { packageVersion } from '../../host/system/package-version.ts'
 import { pathsOf } from '../../node/directories.ts'
-import { Histogram } from '../../runtime/histogram.ts'
+import { Histogram } from '../../runtime/metrics.ts'
 
 const syncBoundsMs = [0.25, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000]
 

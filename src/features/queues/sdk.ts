@@ -2,7 +2,7 @@
 import { type SdkFeature } from '../../app/sdk/sdk-feature.ts'
 import { type ClusterClient } from '../../client/client.ts'
 import { type TopicHandle } from '../../client/topic-handle.ts'
-import { keepFreedMemory } from '../../host/system/memory/minor-gc.ts'
+import { keepFreedMemory } from '../../host/system/memory/fetch-buffers.ts'
 import { DeadLetterAdmin } from './client/admin/dead-letters/dead-letter-admin.ts'
 import { QueueAdmin } from './client/admin/queue-admin.ts'
 import { type JobQueue } from './client/jobs/job-queue.ts'

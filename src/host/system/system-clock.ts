@@ -1,7 +1,7 @@
 /** Implements the `Clock` port with the host's clocks and timers. */
 import { performance } from 'node:perf_hooks'
 import { type Clock } from '../../ports/clock.ts'
-import { type Histogram } from '../../runtime/histogram.ts'
+import { type Histogram } from '../../runtime/metrics.ts'
 
 /** The longest delay that `setTimeout` supports, 24 days. Longer delays are capped to it. */
 const delayMsMax = 0x7fffffff

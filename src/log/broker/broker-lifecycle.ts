@@ -28,8 +28,8 @@ import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
 import { type NodeConnection } from './node-connection.ts'
 import { ReachabilityCheck } from './reachability-check.ts'
-import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
-import { type ReplicaManager } from './replica-manager.ts'
+import { type ReplicaCheckpoints } from './replicas/replica-checkpoints.ts'
+import { type ReplicaManager } from './replicas/replica-manager.ts'
 import { type RegistrationState } from './registration-state.ts'
 
 export interface BrokerLifecycleDeps {

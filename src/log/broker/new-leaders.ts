@@ -13,7 +13,7 @@ import { type Ports } from '../../ports/ports.ts'
 import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type BrokerIdentity, isUpToDateImage } from './broker-identity.ts'
-import { type ReplicaManager } from './replica-manager.ts'
+import { type ReplicaManager } from './replicas/replica-manager.ts'
 
 export interface NewLeadersDeps {
   readonly ports: Pick<Ports, 'clock'>

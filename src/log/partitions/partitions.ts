@@ -1,4 +1,4 @@
-/** The registry of the partitions that this broker hosts. Only `log/broker/replica-manager.ts` adds and removes entries. */
+/** The registry of the partitions that this broker hosts. Only `log/broker/replicas/replica-manager.ts` adds and removes entries. */
 import { type TopicId } from '../../base/id.ts'
 import { type PartitionId } from './core/fetch-session.ts'
 import { PartitionMap } from '../../base/partition-map.ts'

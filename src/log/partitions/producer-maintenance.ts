@@ -17,7 +17,7 @@ import {
   producerBytes,
   type ProducerCounts,
   ProducerAdmission,
-} from './core/producer-eviction.ts'
+} from './core/producers/producer-eviction.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
 

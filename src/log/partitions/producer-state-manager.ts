@@ -14,19 +14,27 @@ import { type ActiveProducer } from '../../protocol/core/api/describe-producers.
 import { batchBytes, isControl } from '../../protocol/core/record/batch-header.ts'
 import { verifyBatch } from '../../protocol/core/record/verify-batch.ts'
 import { type ParsedBatches } from '../../protocol/core/record/parsed-batches.ts'
-import { decodeProducers, encodeProducers } from './core/producer-snapshot.ts'
+import { decodeProducers, encodeProducers } from './core/producers/producer-snapshot.ts'
 import {
   ProducerState,
   type SequenceVerdict,
   type ProducerAppend,
   type SkippedRange,
-} from './core/producer-state.ts'
-import { type AbortedRange, type MarkerRequest, type OpenTransaction } from './core/transactions.ts'
+} from './core/producers/producer-state.ts'
+import {
+  type AbortedRange,
+  type MarkerRequest,
+  type OpenTransaction,
+} from './core/producers/transactions.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
-import { crowdedCounts, type ProducerCounts, retryWindowMs } from './core/producer-eviction.ts'
+import {
+  crowdedCounts,
+  type ProducerCounts,
+  retryWindowMs,
+} from './core/producers/producer-eviction.ts'
 
 /** A snapshot is taken after this many appended bytes, which limits the replay after a crash. A large state waits for `maybeSave`. */
 const snapshotAfterBytes = 8 * 1024 * 1024

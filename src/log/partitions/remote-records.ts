@@ -8,7 +8,7 @@
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { type EpochEnd } from '../../protocol/core/record/epoch-history.ts'
 import { type RetainedSegment } from './core/retention-plan.ts'
-import { type AbortedRange } from './core/transactions.ts'
+import { type AbortedRange } from './core/producers/transactions.ts'
 import { type ObjectStoreFault } from '../../ports/fault.ts'
 import { type LogRead } from '../storage/log-query.ts'
 import { type TimedLog } from './timestamp-lookup.ts'

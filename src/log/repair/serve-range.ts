@@ -12,7 +12,7 @@ import {
   nextOffset,
   producerId,
 } from '../../protocol/core/record/batch-header.ts'
-import { hideAborted } from '../partitions/core/hide-aborted.ts'
+import { hideAborted } from '../partitions/core/producers/hide-aborted.ts'
 import { isIntact } from '../partitions/core/repair/range-parts.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Partitions } from '../partitions/partitions.ts'

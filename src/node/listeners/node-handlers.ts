@@ -21,10 +21,7 @@ import { findListener } from '../../base/listener-name.ts'
 import { type Endpoint } from '../../protocol/core/api/endpoint.ts'
 import { type MetadataResponse } from '../../protocol/core/api/metadata.ts'
 import { type NodeConfigContext } from '../../config/effective-config.ts'
-import {
-  describeConfigs,
-  describeFeatures,
-} from '../../log/broker/handlers/admin/describe-configs.ts'
+import { describeConfigs, describeFeatures } from '../../log/broker/handlers/admin/configs.ts'
 import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
 
 /** The components that handle requests. Each is undefined while it is not open. */

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net'
 import { releaseSlice } from '../../base/buffer-refcount.ts'
 import type { ConnectionMemory } from '../listener/memory-pool.ts'
-import { socketWriter, type TryWrite } from '../../host/system/sockets/http2-writer.ts'
+import { socketWriter, type TryWrite } from '../../host/system/sockets/direct-writes.ts'
 
 /** Cheaper than `queueMicrotask`, which creates an async resource for each call. */
 const endOfTurn = Promise.resolve()

@@ -17,11 +17,11 @@ import { nodeId, offset } from '../../../src/base/id.ts'
 import {
   decodeProducers,
   encodeProducers,
-} from '../../../src/log/partitions/core/producer-snapshot.ts'
+} from '../../../src/log/partitions/core/producers/producer-snapshot.ts'
 import {
   ProducerState,
   type ProducerBatch,
-} from '../../../src/log/partitions/core/producer-state.ts'
+} from '../../../src/log/partitions/core/producers/producer-state.ts'
 import { ControllerHarness } from '../controller/controller-harness.ts'
 
 interface Replica {

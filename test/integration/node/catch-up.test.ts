@@ -1,7 +1,7 @@
 /** Tests when a restarted broker reports that it has caught up. */
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../src/base/id.ts'
-import { CatchUpTracker } from '../../../src/node/await-quorum.ts'
+import { CatchUpTracker } from '../../../src/node/startup-waits.ts'
 import { ControllerHarness } from '../../golden/controller/controller-harness.ts'
 
 test('a restarted broker is ready once it is in the ISR of every partition that has a leader, or after ten minutes', () => {

@@ -28,7 +28,7 @@ export const assertionMutants: readonly Mutant[] = [
   },
   {
     name: 'assertion: a broker keeps applying images to a replica that was reassigned away',
-    file: 'src/log/broker/replica-manager.ts',
+    file: 'src/log/broker/replicas/replica-manager.ts',
     find: 'if (hosted !== undefined) this.#handleReassigned(hosted)',
     replacement: 'if (hosted !== undefined) this.#replayPartition(image, topic, hosted)',
     scenario: 'cluster',

@@ -1,7 +1,7 @@
 /** Mutants of idempotent producers. The cluster simulation must detect a duplicated, lost or reordered record. */
 import { type Mutant } from './mutant.ts'
 
-const state = 'src/log/partitions/core/producer-state.ts'
+const state = 'src/log/partitions/core/producers/producer-state.ts'
 const producers = 'src/log/partitions/producer-state-manager.ts'
 const defaults = { scenario: 'cluster', seedCountMax: 60 } as const
 

@@ -20,7 +20,7 @@ export const leakMutants: readonly Mutant[] = [
   },
   {
     name: 'leak: a broker keeps the fetchers, sessions and connection of every removed broker',
-    file: 'src/log/broker/replica-manager.ts',
+    file: 'src/log/broker/replicas/replica-manager.ts',
     find: 'this.#deps.onBrokerRemoved(id)',
     replacement: 'continue',
     scenario: 'year',

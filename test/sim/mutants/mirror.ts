@@ -7,7 +7,7 @@ export const mirrorMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a promoted partition keeps the producer state of the source',
-    file: 'src/log/partitions/core/producer-state.ts',
+    file: 'src/log/partitions/core/producers/producer-state.ts',
     find: 'this.#producers.clear()',
     replacement: 'this.#producers.has(0)',
   },

@@ -4,7 +4,7 @@
 import { type Mutant } from './mutant.ts'
 
 const stateMachine = 'src/log/coordinators/core/transaction/transaction-state-machine.ts'
-const partitionTransactions = 'src/log/partitions/core/transactions.ts'
+const partitionTransactions = 'src/log/partitions/core/producers/transactions.ts'
 const defaults = { scenario: 'transactions', seedCountMax: 20 } as const
 
 export const transactionMutants: readonly Mutant[] = [
@@ -13,7 +13,7 @@ export const transactionMutants: readonly Mutant[] = [
     seedCountMax: 3,
     name: 'read_committed consumers receive records of aborted transactions',
     inGate: true,
-    file: 'src/log/partitions/core/hide-aborted.ts',
+    file: 'src/log/partitions/core/producers/hide-aborted.ts',
     find: 'return aborted.length === 0 ? slices',
     replacement: 'return aborted.length >= 0 ? slices',
   },

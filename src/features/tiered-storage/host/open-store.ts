@@ -5,7 +5,7 @@ import { hasException } from '../../../config/security-policy.ts'
 import { type Settings } from '../../../config/settings.ts'
 import { type ObjectStore } from '../ports.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
-import { keepFreedMemory } from '../../../host/system/memory/minor-gc.ts'
+import { keepFreedMemory } from '../../../host/system/memory/fetch-buffers.ts'
 
 /** The location of a store. An empty endpoint or region means that it is not set. */
 export interface StoreAddress {

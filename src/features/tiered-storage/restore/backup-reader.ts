@@ -4,7 +4,7 @@
  * loses only its own contents.
  */
 import { isUuid, offset, type Offset } from '../../../base/id.ts'
-import { ProducerState } from '../../../log/partitions/core/producer-state.ts'
+import { ProducerState } from '../../../log/partitions/core/producers/producer-state.ts'
 import {
   decodeDeletion,
   decodeInventory,

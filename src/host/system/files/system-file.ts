@@ -15,7 +15,7 @@ import {
   type FileWrite,
   type WriteListener,
 } from '../../../ports/file-store.ts'
-import { type Histogram } from '../../../runtime/histogram.ts'
+import { type Histogram } from '../../../runtime/metrics.ts'
 import { Notifier } from '../../../runtime/notifier.ts'
 import { monotonicMs } from '../system-clock.ts'
 import { type DirectIo } from './direct-io.ts'

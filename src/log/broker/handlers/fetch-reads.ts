@@ -12,8 +12,8 @@ import {
   type PartitionFetched,
 } from '../../../protocol/core/api/fetch.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
-import { hideAborted, withMarkers } from '../../partitions/core/hide-aborted.ts'
-import { type AbortedRange } from '../../partitions/core/transactions.ts'
+import { hideAborted, withMarkers } from '../../partitions/core/producers/hide-aborted.ts'
+import { type AbortedRange } from '../../partitions/core/producers/transactions.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { type LogRead } from '../../storage/log-query.ts'
 import { type BrokerDeps } from '../broker-deps.ts'

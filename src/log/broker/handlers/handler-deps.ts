@@ -6,7 +6,7 @@ import { type MissingTopicLog } from './missing-topic-log.ts'
 import { type PeerMetadata } from '../health/peer-metadata.ts'
 import { type LogCleaner } from '../../partitions/log-cleaner.ts'
 import { type DemotedReplicas } from '../../replication/demoted-replicas.ts'
-import { type ErasureManager } from '../erasure-manager.ts'
+import { type ErasureManager } from '../replicas/erasure-manager.ts'
 import { type ServiceDeps } from '../broker-feature.ts'
 
 /** Adds the components that only the broker's own handlers use. */

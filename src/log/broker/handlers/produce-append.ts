@@ -11,7 +11,7 @@ import { type RequestContext } from '../../../protocol/core/api/request-context.
 import { type ParsedBatches } from '../../../protocol/core/record/parsed-batches.ts'
 import { stampAppendTime } from '../../partitions/core/append-time.ts'
 import { type Leader } from '../../partitions/core/leader.ts'
-import { producerAppendOf } from '../../partitions/core/producer-state.ts'
+import { producerAppendOf } from '../../partitions/core/producers/producer-state.ts'
 import { type AppendInfo } from '../../partitions/appender.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type BrokerDeps } from '../broker-deps.ts'

@@ -19,7 +19,7 @@ import { type GroupCoordinator } from '../../coordinators/group-coordinator.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type PipelineGrant } from '../../partitions/transaction-verifier.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { abortByOperator } from './admin/abort-by-operator.ts'
+import { abortByOperator } from './admin/hanging-transactions.ts'
 import { checkTopicExists } from './leader-checks.ts'
 
 export interface MarkerDeps extends BrokerDeps {

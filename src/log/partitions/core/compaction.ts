@@ -40,7 +40,7 @@ import {
 } from '../../../protocol/core/record/batch-reader.ts'
 import { varintBytesOf, writeVarint } from '../../../protocol/core/record/batch-writer.ts'
 import { type OffsetMap } from './offset-map.ts'
-import { type AbortedRange } from './transactions.ts'
+import { type AbortedRange } from './producers/transactions.ts'
 
 /** The number of records between two yields. */
 const yieldRecordCount = 256

@@ -43,7 +43,7 @@ import { type Extent } from '../table/extent.ts'
 import { type TableSegment } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type ExtentCopier, type ExtentRewriter } from './extent-rewriter.ts'
-import { type AbortedRange } from '../../partitions/core/transactions.ts'
+import { type AbortedRange } from '../../partitions/core/producers/transactions.ts'
 import { type Compressor } from '../../../ports/compressor.ts'
 import { type Throttle } from '../../../runtime/throttle.ts'
 

@@ -6,7 +6,7 @@ import { stampBatch } from '../../../../src/protocol/core/record/batch-header.ts
 import { encodeBatch } from '../../../../src/protocol/core/record/batch-writer.ts'
 import { parseBatches } from '../../../../src/protocol/core/record/parsed-batches.ts'
 import { encodeMarker } from '../../../../src/protocol/core/record/transaction-marker.ts'
-import { decodeProducers } from '../../../../src/log/partitions/core/producer-snapshot.ts'
+import { decodeProducers } from '../../../../src/log/partitions/core/producers/producer-snapshot.ts'
 import { withBrokers, type BrokerFixture } from '../broker/broker-fixture.ts'
 
 /** Appends a transactional record or an abort marker to `t` without a coordinator, followed by one plain record. */

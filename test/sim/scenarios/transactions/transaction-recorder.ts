@@ -6,7 +6,7 @@ import {
   type ProduceResponse,
 } from '../../../../src/protocol/core/api/produce.ts'
 import { parseBatches } from '../../../../src/protocol/core/record/parsed-batches.ts'
-import { producerAppendOf } from '../../../../src/log/partitions/core/producer-state.ts'
+import { producerAppendOf } from '../../../../src/log/partitions/core/producers/producer-state.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'
 import { type Transport } from '../../../../src/ports/transport.ts'
 import { type ProducerIncarnation, type TransactionEvent } from '../checker/transaction-checker.ts'

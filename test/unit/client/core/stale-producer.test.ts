@@ -14,7 +14,7 @@ import { parseBatches } from '../../../../src/protocol/core/record/parsed-batche
 import {
   producerAppendOf,
   ProducerState,
-} from '../../../../src/log/partitions/core/producer-state.ts'
+} from '../../../../src/log/partitions/core/producers/producer-state.ts'
 
 const leader = nodeId(1)
 const options = {

@@ -1,7 +1,7 @@
 /** Fetch responses are collected long before they would trigger a full garbage collection. */
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
-import { countReceivedBytes } from '../../../../src/host/system/memory/minor-gc.ts'
+import { countReceivedBytes } from '../../../../src/host/system/memory/fetch-buffers.ts'
 
 const mib = 1_048_576
 

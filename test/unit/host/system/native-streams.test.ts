@@ -6,7 +6,7 @@ import { connect, constants, createServer, type ServerHttp2Stream } from 'node:h
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
-import { Http2Writer } from '../../../../src/host/system/sockets/http2-writer.ts'
+import { Http2Writer } from '../../../../src/host/system/sockets/direct-writes.ts'
 
 const mib = 1024 * 1024
 

@@ -15,8 +15,8 @@ import { dynamicSetting } from '../../../../config/effective-config.ts'
 import { stampBatch } from '../../../../protocol/core/record/batch-header.ts'
 import { firstGap } from '../../../../protocol/core/record/imported-batches.ts'
 import { encodeGap } from '../../../../protocol/core/record/producer-reset.ts'
-import { encodeProducers } from '../../../../log/partitions/core/producer-snapshot.ts'
-import { ProducerState } from '../../../../log/partitions/core/producer-state.ts'
+import { encodeProducers } from '../../../../log/partitions/core/producers/producer-snapshot.ts'
+import { ProducerState } from '../../../../log/partitions/core/producers/producer-state.ts'
 import {
   bytesOf,
   endOf,

@@ -3,7 +3,7 @@
  * following ones for a later read.
  */
 import { type Offset } from '../../../../base/id.ts'
-import { type AbortedRange } from '../../../../log/partitions/core/transactions.ts'
+import { type AbortedRange } from '../../../../log/partitions/core/producers/transactions.ts'
 import { type Manifest, objectIndexAt, type StoredObject } from '../../core/tiered/manifest.ts'
 import { type Block, type ObjectIndex } from '../../core/tiered/object-index.ts'
 import { type RemoteQuery, type RemoteRead } from '../../../../log/partitions/remote-records.ts'

@@ -4,8 +4,8 @@
  * `ObjectStoreFault`.
  */
 import { type Offset } from '../../../../base/id.ts'
-import { decodeProducers } from '../../../../log/partitions/core/producer-snapshot.ts'
-import { type ProducerState } from '../../../../log/partitions/core/producer-state.ts'
+import { decodeProducers } from '../../../../log/partitions/core/producers/producer-snapshot.ts'
+import { type ProducerState } from '../../../../log/partitions/core/producers/producer-state.ts'
 import {
   decodeManifest,
   decodePage,

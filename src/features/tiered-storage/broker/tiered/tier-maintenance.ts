@@ -13,7 +13,7 @@ import { dynamicSetting } from '../../../../config/effective-config.ts'
 import { isStoreRequired } from '../../core/settings/store-marks.ts'
 import { EpochHistory } from '../../../../protocol/core/record/epoch-history.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
-import { type ProducerState } from '../../../../log/partitions/core/producer-state.ts'
+import { type ProducerState } from '../../../../log/partitions/core/producers/producer-state.ts'
 import { planRetention } from '../../../../log/partitions/core/retention-plan.ts'
 import {
   bytesOf,

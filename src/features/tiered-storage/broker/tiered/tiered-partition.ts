@@ -8,7 +8,7 @@
 import { offset, type Epoch, type Offset } from '../../../../base/id.ts'
 import { EpochHistory, type EpochEnd } from '../../../../protocol/core/record/epoch-history.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
-import { retryWindowMs } from '../../../../log/partitions/core/producer-eviction.ts'
+import { retryWindowMs } from '../../../../log/partitions/core/producers/producer-eviction.ts'
 import { partitionPrefix } from '../../core/tiered/keys.ts'
 import {
   bytesOf,

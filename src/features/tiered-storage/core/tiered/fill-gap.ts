@@ -14,7 +14,7 @@ import { encodeMarker } from '../../../../protocol/core/record/transaction-marke
 import {
   type AbortedRange,
   type OpenTransaction,
-} from '../../../../log/partitions/core/transactions.ts'
+} from '../../../../log/partitions/core/producers/transactions.ts'
 
 /** The last known state of a partition before a gap. */
 export interface BeforeGap {

@@ -23,7 +23,7 @@ import {
 } from '../../../../protocol/core/record/batch-header.ts'
 import { type EpochEntry } from '../../../../protocol/core/record/epoch-history.ts'
 import { type RetainedSegment } from '../../../../log/partitions/core/retention-plan.ts'
-import { type AbortedRange } from '../../../../log/partitions/core/transactions.ts'
+import { type AbortedRange } from '../../../../log/partitions/core/producers/transactions.ts'
 
 /** The unit in which an object is read and checksummed. */
 export interface Block extends RetainedSegment {

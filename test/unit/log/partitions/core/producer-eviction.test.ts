@@ -10,8 +10,8 @@ import {
   partitionProducerCountMax,
   planProducerLevels,
   retryWindowMs,
-} from '../../../../../src/log/partitions/core/producer-eviction.ts'
-import { ProducerState } from '../../../../../src/log/partitions/core/producer-state.ts'
+} from '../../../../../src/log/partitions/core/producers/producer-eviction.ts'
+import { ProducerState } from '../../../../../src/log/partitions/core/producers/producer-state.ts'
 
 test.each([
   ['short-lived', shortLivedProducerIdMin],

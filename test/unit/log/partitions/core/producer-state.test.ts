@@ -8,11 +8,11 @@ import { parseBatches } from '../../../../../src/protocol/core/record/parsed-bat
 import {
   decodeProducers,
   encodeProducers,
-} from '../../../../../src/log/partitions/core/producer-snapshot.ts'
+} from '../../../../../src/log/partitions/core/producers/producer-snapshot.ts'
 import {
   producerAppendOf,
   ProducerState,
-} from '../../../../../src/log/partitions/core/producer-state.ts'
+} from '../../../../../src/log/partitions/core/producers/producer-state.ts'
 
 const lastSequence = 0x7fffffff
 

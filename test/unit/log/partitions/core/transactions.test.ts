@@ -14,12 +14,12 @@ import {
   encodeMarker,
   markerKind,
 } from '../../../../../src/protocol/core/record/transaction-marker.ts'
-import { hideAborted } from '../../../../../src/log/partitions/core/hide-aborted.ts'
+import { hideAborted } from '../../../../../src/log/partitions/core/producers/hide-aborted.ts'
 import {
   decodeProducers,
   encodeProducers,
-} from '../../../../../src/log/partitions/core/producer-snapshot.ts'
-import { ProducerState } from '../../../../../src/log/partitions/core/producer-state.ts'
+} from '../../../../../src/log/partitions/core/producers/producer-snapshot.ts'
+import { ProducerState } from '../../../../../src/log/partitions/core/producers/producer-state.ts'
 
 /** Replays single-offset batches into a producer state. */
 class Log {

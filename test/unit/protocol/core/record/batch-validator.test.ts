@@ -11,7 +11,7 @@ import {
   parseProduced,
   validateBatches,
 } from '../../../../../src/protocol/core/record/batch-validator.ts'
-import { ProducerState } from '../../../../../src/log/partitions/core/producer-state.ts'
+import { ProducerState } from '../../../../../src/log/partitions/core/producers/producer-state.ts'
 
 const batchBytesMax = 1000
 

@@ -17,7 +17,7 @@ import { type ScannedRange } from '../../../core/partition/record-index.ts'
 import {
   type AbortedRange,
   type OpenTransaction,
-} from '../../../../../log/partitions/core/transactions.ts'
+} from '../../../../../log/partitions/core/producers/transactions.ts'
 import { type HostedPartition } from '../../../../../log/partitions/hosted-partition.ts'
 import { type StorageFailureHandler } from '../../../../../log/partitions/storage-failure-handler.ts'
 import { openBatch } from '../../../../../ports/compressor.ts'

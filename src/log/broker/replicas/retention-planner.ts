@@ -2,14 +2,14 @@
  * Decides what retention deletes from the partitions that this broker leads, for local and tiered logs alike. A broker
  * that may be behind the controller postpones retention, since it could lack a raised limit or the first backlog.
  */
-import { type NodeConfigContext, topicConfig } from '../../config/effective-config.ts'
-import { planRetention, type Retention } from '../partitions/core/retention-plan.ts'
-import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type InspectRetention, type PlanRetention } from '../partitions/log-retention.ts'
-import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
-import { type BrokerServices } from './broker-services.ts'
-import { Coalescer } from '../../runtime/coalescer.ts'
-import { type CatchUpDeps, requireCurrent } from './handlers/catch-up.ts'
+import { type NodeConfigContext, topicConfig } from '../../../config/effective-config.ts'
+import { planRetention, type Retention } from '../../partitions/core/retention-plan.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type InspectRetention, type PlanRetention } from '../../partitions/log-retention.ts'
+import { type MetadataPublisher } from '../../../cluster/raft/metadata-publisher.ts'
+import { type BrokerServices } from '../broker-services.ts'
+import { Coalescer } from '../../../runtime/coalescer.ts'
+import { type CatchUpDeps, requireCurrent } from '../handlers/catch-up.ts'
 
 const waitMs = 2000
 

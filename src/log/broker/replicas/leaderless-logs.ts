@@ -3,12 +3,12 @@
  * controller can elect the most complete log. Nothing is appended without a leader, so a report stays valid for its
  * leader epoch.
  */
-import { offset, type Epoch, type NodeId } from '../../base/id.ts'
-import { type LeaderlessLog } from '../../protocol/core/api/broker-heartbeat.ts'
-import { type PartitionRegistration } from '../../cluster/metadata/core/image/image.ts'
-import { type PartitionId } from '../partitions/core/fetch-session.ts'
-import { PartitionMap } from '../../base/partition-map.ts'
-import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { offset, type Epoch, type NodeId } from '../../../base/id.ts'
+import { type LeaderlessLog } from '../../../protocol/core/api/broker-heartbeat.ts'
+import { type PartitionRegistration } from '../../../cluster/metadata/core/image/image.ts'
+import { type PartitionId } from '../../partitions/core/fetch-session.ts'
+import { PartitionMap } from '../../../base/partition-map.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 
 /** Keeps a heartbeat far below the frame limit of the controller listener. */

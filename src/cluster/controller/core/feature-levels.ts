@@ -2,25 +2,25 @@
  * Decides the cluster's feature levels (KIP-584): the first ones, and UpdateFeatures. All updates are applied or none,
  * and only to levels that every node supports.
  */
-import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
 import {
   type UpdateFeaturesRequest,
   type UpdateFeaturesResponse,
-} from '../../../../protocol/core/api/features.ts'
+} from '../../../protocol/core/api/features.ts'
 import {
   describeFeatures,
   firstLevel,
   metadataVersionFeature,
   supportedFeatures,
   levelsOfBroker,
-} from '../../../metadata/core/features.ts'
-import { type MetadataRecord } from '../../../metadata/core/records/record.ts'
-import { type ClusterView, type Decision } from '../decision.ts'
-import { decided } from '../../../../log/state-machine/core/state-machine.ts'
-import { type SoftState, type ControllerReplica } from '../soft-state.ts'
-import { type NodeId } from '../../../../base/id.ts'
-import { type MetadataImage } from '../../../metadata/core/image/image.ts'
-import { clusterResource } from '../../../../config/effective-config.ts'
+} from '../../metadata/core/features.ts'
+import { type MetadataRecord } from '../../metadata/core/records/record.ts'
+import { type ClusterView, type Decision } from './decision.ts'
+import { decided } from '../../../log/state-machine/core/state-machine.ts'
+import { type SoftState, type ControllerReplica } from './soft-state.ts'
+import { type NodeId } from '../../../base/id.ts'
+import { type MetadataImage } from '../../metadata/core/image/image.ts'
+import { clusterResource } from '../../../config/effective-config.ts'
 
 export function decideUpdateFeatures(
   view: ClusterView,

@@ -3,13 +3,18 @@
  * logs are in doubt: those that were found at startup, and whose replica has not been in the ISR since. It also stores
  * their append times, in a second file that is larger and written less often.
  */
-import { present } from '../../base/assert.ts'
-import { type DirectoryId, type IncarnationId, type NodeId, partitionKey } from '../../base/id.ts'
-import { type LogDoubt } from '../../protocol/core/api/broker-heartbeat.ts'
-import { type PreviousRegistration } from '../../protocol/core/api/register-broker.ts'
-import { type PartitionRegistration } from '../../cluster/metadata/core/image/image.ts'
-import { type EpochEnd } from '../../protocol/core/record/epoch-history.ts'
-import { type PartitionId } from '../partitions/core/fetch-session.ts'
+import { present } from '../../../base/assert.ts'
+import {
+  type DirectoryId,
+  type IncarnationId,
+  type NodeId,
+  partitionKey,
+} from '../../../base/id.ts'
+import { type LogDoubt } from '../../../protocol/core/api/broker-heartbeat.ts'
+import { type PreviousRegistration } from '../../../protocol/core/api/register-broker.ts'
+import { type PartitionRegistration } from '../../../cluster/metadata/core/image/image.ts'
+import { type EpochEnd } from '../../../protocol/core/record/epoch-history.ts'
+import { type PartitionId } from '../../partitions/core/fetch-session.ts'
 import {
   type CommittedPrefix,
   checkedEntry,
@@ -19,12 +24,15 @@ import {
   replicaEntry,
   type ReplicaCheckpoint,
   type ReplicaEntry,
-} from '../partitions/core/replica-checkpoint.ts'
-import { type FoundAppendTimes, type StoredAppendTime } from '../partitions/append-time-tracker.ts'
-import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { CheckpointFile, type CheckpointPorts } from '../storage/checkpoint-file.ts'
-import { type LogDirectories } from '../storage/log-directories.ts'
-import { type ParentDirectory, type PartitionLog } from '../storage/partition-log.ts'
+} from '../../partitions/core/replica-checkpoint.ts'
+import {
+  type FoundAppendTimes,
+  type StoredAppendTime,
+} from '../../partitions/append-time-tracker.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { CheckpointFile, type CheckpointPorts } from '../../storage/checkpoint-file.ts'
+import { type LogDirectories } from '../../storage/log-directories.ts'
+import { type ParentDirectory, type PartitionLog } from '../../storage/partition-log.ts'
 
 interface CheckpointsOptions {
   readonly ports: CheckpointPorts

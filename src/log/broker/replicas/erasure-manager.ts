@@ -3,19 +3,19 @@
  * deleted records would otherwise wait for more appends, purges the indexes of scheduled records, and then erases each
  * log directory (`log/storage/erasure`).
  */
-import { scheduledTopic, shareStateTopic } from '../../protocol/core/api/internal-topics.ts'
-import { type EraseDeletedRecordsResponse } from '../../protocol/core/api/log-directories.ts'
-import { type ErasureProblem, type ErasureState } from '../../cluster/health/core/duty-report.ts'
-import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type CompactionScope, type LogCleaner } from '../partitions/log-cleaner.ts'
-import { trimBatch } from '../partitions/trim-batch.ts'
-import { StorageFault } from '../../ports/fault.ts'
-import { Notifier } from '../../runtime/notifier.ts'
-import { sleep } from '../../runtime/sleep.ts'
-import { tryUnlessHung } from '../../runtime/disk-hang.ts'
-import { type BrokerDeps } from './broker-deps.ts'
-import { requireCurrent } from './handlers/catch-up.ts'
-import { type DemotedReplicas } from '../replication/demoted-replicas.ts'
+import { scheduledTopic, shareStateTopic } from '../../../protocol/core/api/internal-topics.ts'
+import { type EraseDeletedRecordsResponse } from '../../../protocol/core/api/log-directories.ts'
+import { type ErasureProblem, type ErasureState } from '../../../cluster/health/core/duty-report.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type CompactionScope, type LogCleaner } from '../../partitions/log-cleaner.ts'
+import { trimBatch } from '../../partitions/trim-batch.ts'
+import { StorageFault } from '../../../ports/fault.ts'
+import { Notifier } from '../../../runtime/notifier.ts'
+import { sleep } from '../../../runtime/sleep.ts'
+import { tryUnlessHung } from '../../../runtime/disk-hang.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { requireCurrent } from '../handlers/catch-up.ts'
+import { type DemotedReplicas } from '../../replication/demoted-replicas.ts'
 
 interface ErasureDeps extends BrokerDeps {
   readonly cleaner: LogCleaner

@@ -14,7 +14,7 @@
  * - The cost of an image is proportional to its changes, because unchanged partitions are skipped by identity.
  * - A log is not opened while it is being deleted. If it is needed again, a new one is created afterwards.
  */
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../../base/assert.ts'
 import {
   partitionKey,
   partitionIndex,
@@ -22,7 +22,7 @@ import {
   type NodeId,
   type Offset,
   type TopicId,
-} from '../../base/id.ts'
+} from '../../../base/id.ts'
 import {
   clusterResource,
   brokerResource,
@@ -30,45 +30,45 @@ import {
   type NodeConfigContext,
   topicConfig,
   topicResource,
-} from '../../config/effective-config.ts'
-import { type MovedReplica } from '../../protocol/core/api/broker-heartbeat.ts'
-import { emptyImage } from '../../cluster/metadata/core/image/empty.ts'
+} from '../../../config/effective-config.ts'
+import { type MovedReplica } from '../../../protocol/core/api/broker-heartbeat.ts'
+import { emptyImage } from '../../../cluster/metadata/core/image/empty.ts'
 import {
   type MetadataImage,
   type PartitionRegistration,
   type TopicImage,
-} from '../../cluster/metadata/core/image/image.ts'
-import { mayHaveLeft, originalReplicas } from '../../cluster/metadata/core/image/reassignment.ts'
-import { hasFollowerReads } from '../../config/settings/replication-settings.ts'
-import { isCompacted, type TopicConfig } from '../../config/settings/topic-settings.ts'
-import { changedBrokers, type MetadataDelta } from '../../cluster/metadata/core/delta/delta.ts'
-import { type PartitionId } from '../partitions/core/fetch-session.ts'
-import { StorageFault } from '../../ports/fault.ts'
-import { type Ports } from '../../ports/ports.ts'
-import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
-import { Notifier } from '../../runtime/notifier.ts'
-import { sleep } from '../../runtime/sleep.ts'
-import { TimeSlicer } from '../../runtime/time-slicer.ts'
-import { type Lifecycle } from '../../runtime/lifecycle.ts'
-import { tryUnlessHung } from '../../runtime/disk-hang.ts'
-import { type LogDirectories } from '../storage/log-directories.ts'
-import { type PartitionLog } from '../storage/partition-log.ts'
-import { type Announcer } from '../partitions/announcer.ts'
+} from '../../../cluster/metadata/core/image/image.ts'
+import { mayHaveLeft, originalReplicas } from '../../../cluster/metadata/core/image/reassignment.ts'
+import { hasFollowerReads } from '../../../config/settings/replication-settings.ts'
+import { isCompacted, type TopicConfig } from '../../../config/settings/topic-settings.ts'
+import { changedBrokers, type MetadataDelta } from '../../../cluster/metadata/core/delta/delta.ts'
+import { type PartitionId } from '../../partitions/core/fetch-session.ts'
+import { StorageFault } from '../../../ports/fault.ts'
+import { type Ports } from '../../../ports/ports.ts'
+import { type MetadataPublisher } from '../../../cluster/raft/metadata-publisher.ts'
+import { Notifier } from '../../../runtime/notifier.ts'
+import { sleep } from '../../../runtime/sleep.ts'
+import { TimeSlicer } from '../../../runtime/time-slicer.ts'
+import { type Lifecycle } from '../../../runtime/lifecycle.ts'
+import { tryUnlessHung } from '../../../runtime/disk-hang.ts'
+import { type LogDirectories } from '../../storage/log-directories.ts'
+import { type PartitionLog } from '../../storage/partition-log.ts'
+import { type Announcer } from '../../partitions/announcer.ts'
 import { AbsentLogs, directoryOf } from './absent-logs.ts'
-import { type BrokerIdentity, isUpToDateImage } from './broker-identity.ts'
+import { type BrokerIdentity, isUpToDateImage } from '../broker-identity.ts'
 import {
   HostedPartition,
   type HostedPartitionOptions,
   logPolicy,
-} from '../partitions/hosted-partition.ts'
-import { type Partitions } from '../partitions/partitions.ts'
-import { type AlterPartitionManager } from '../replication/alter-partition-manager.ts'
+} from '../../partitions/hosted-partition.ts'
+import { type Partitions } from '../../partitions/partitions.ts'
+import { type AlterPartitionManager } from '../../replication/alter-partition-manager.ts'
 import { LeaderlessLogs } from './leaderless-logs.ts'
-import { type ProducerMaintenance } from '../partitions/producer-maintenance.ts'
-import { type ReplicaFetcherManager } from '../replication/replica-fetcher-manager.ts'
-import { type RemovalVerifier } from '../repair/removal-verifier.ts'
+import { type ProducerMaintenance } from '../../partitions/producer-maintenance.ts'
+import { type ReplicaFetcherManager } from '../../replication/replica-fetcher-manager.ts'
+import { type RemovalVerifier } from '../../repair/removal-verifier.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
-import { restoreKey } from '../../config/record-origins.ts'
+import { restoreKey } from '../../../config/record-origins.ts'
 
 export interface ReplicaManagerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>

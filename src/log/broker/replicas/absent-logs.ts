@@ -3,12 +3,12 @@
  * log, or the stale source of a log directory move, would be trusted to hold all records that the replica has
  * acknowledged.
  */
-import { type DirectoryId, type NodeId, partitionKey } from '../../base/id.ts'
-import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
-import { type PartitionId } from '../partitions/core/fetch-session.ts'
-import { type Telemetry } from '../../ports/telemetry.ts'
-import { type LogDirectories } from '../storage/log-directories.ts'
-import { type BrokerIdentity, isUpToDateImage } from './broker-identity.ts'
+import { type DirectoryId, type NodeId, partitionKey } from '../../../base/id.ts'
+import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
+import { type PartitionId } from '../../partitions/core/fetch-session.ts'
+import { type Telemetry } from '../../../ports/telemetry.ts'
+import { type LogDirectories } from '../../storage/log-directories.ts'
+import { type BrokerIdentity, isUpToDateImage } from '../broker-identity.ts'
 
 export class AbsentLogs {
   readonly #identity: BrokerIdentity

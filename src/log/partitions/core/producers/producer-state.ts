@@ -13,18 +13,18 @@
  * - A producer has at most five ranges, oldest first. It has none only after a marker bumped its epoch.
  * - No state is kept per record.
  */
-import { assert } from '../../../base/assert.ts'
-import { type Offset, offset } from '../../../base/id.ts'
-import { type ActiveProducer } from '../../../protocol/core/api/describe-producers.ts'
-import { RecordCursor } from '../../../protocol/core/record/batch-reader.ts'
+import { assert } from '../../../../base/assert.ts'
+import { type Offset, offset } from '../../../../base/id.ts'
+import { type ActiveProducer } from '../../../../protocol/core/api/describe-producers.ts'
+import { RecordCursor } from '../../../../protocol/core/record/batch-reader.ts'
 import {
   parseBatches,
   type ParsedBatches,
   type ParsedHeader,
-} from '../../../protocol/core/record/parsed-batches.ts'
-import { isProducerReset } from '../../../protocol/core/record/producer-reset.ts'
-import { sequencePlus, sequenceDistance } from '../../../protocol/core/record/sequence.ts'
-import { readMarker } from '../../../protocol/core/record/transaction-marker.ts'
+} from '../../../../protocol/core/record/parsed-batches.ts'
+import { isProducerReset } from '../../../../protocol/core/record/producer-reset.ts'
+import { sequencePlus, sequenceDistance } from '../../../../protocol/core/record/sequence.ts'
+import { readMarker } from '../../../../protocol/core/record/transaction-marker.ts'
 import { Transactions } from './transactions.ts'
 import {
   crowdedCounts,

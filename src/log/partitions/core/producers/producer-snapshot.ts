@@ -23,8 +23,8 @@
  *
  *     skipped: first i64 | next i64 | start of the oldest open transaction i64, or -1
  */
-import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
-import { offset, type Offset } from '../../../base/id.ts'
+import { ByteReader, ByteWriter, MalformedBytesError } from '../../../../base/bytes.ts'
+import { offset, type Offset } from '../../../../base/id.ts'
 import {
   ProducerState,
   type ProducerEntry,

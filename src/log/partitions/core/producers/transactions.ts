@@ -8,7 +8,7 @@
  *
  * Invariants: a producer has at most one open transaction, and `aborted` is sorted by `last`.
  */
-import { offset, type Offset } from '../../../base/id.ts'
+import { offset, type Offset } from '../../../../base/id.ts'
 
 /** An aborted transaction: the producer's records from `first` up to its marker at `last`. */
 export interface AbortedRange {

@@ -10,8 +10,8 @@ import {
   lastOffset,
   producerId,
   recordCount,
-} from '../../../protocol/core/record/batch-header.ts'
-import { sealEmpty } from './compaction.ts'
+} from '../../../../protocol/core/record/batch-header.ts'
+import { sealEmpty } from '../compaction.ts'
 import { type AbortedRange } from './transactions.ts'
 
 /** Empties the aborted batches. Slices without any are returned without copying. */

@@ -1,11 +1,11 @@
 /** Allocates a block of producer IDs to a broker (KIP-730). No ID is ever allocated twice. */
-import { reject } from '../../../../protocol/core/api/error-code.ts'
+import { reject } from '../../../protocol/core/api/error-code.ts'
 import {
   type AllocateProducerIdsRequest,
   type AllocateProducerIdsResponse,
-} from '../../../../protocol/core/api/producer-ids.ts'
-import { type ClusterView, type Decision } from '../decision.ts'
-import { decided } from '../../../../log/state-machine/core/state-machine.ts'
+} from '../../../protocol/core/api/producer-ids.ts'
+import { type ClusterView, type Decision } from './decision.ts'
+import { decided } from '../../../log/state-machine/core/state-machine.ts'
 
 /** The block size. A broker that restarts loses the rest of its block, but smaller blocks would mean more requests. */
 const producerIdCount = 1000

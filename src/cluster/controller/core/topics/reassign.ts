@@ -27,7 +27,7 @@ import { DirectoryPlacement } from '../placement/directories.ts'
 import { registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange, type Assignment } from '../replication/plan-change.ts'
-import { planTargetFactor } from '../topics/add-replicas.ts'
+import { planTargetFactor } from './add-replicas.ts'
 
 type RequestedReassignment = AlterReassignmentsRequest['partitions'][number]
 type ReassignmentResult = AlterReassignmentsResponse['partitions'][number]

@@ -9,8 +9,8 @@
 import {
   shortLivedProducerIdMin,
   transactionalProducerIdMin,
-} from '../../../protocol/core/api/producer-ids.ts'
-import { hasShare } from '../../../base/fair-share.ts'
+} from '../../../../protocol/core/api/producer-ids.ts'
+import { hasShare } from '../../../../base/fair-share.ts'
 
 /** How long after its last batch a producer may still retry it: the longest default delivery timeout, librdkafka's. */
 export const retryWindowMs = 300_000

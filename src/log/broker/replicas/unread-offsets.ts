@@ -3,14 +3,14 @@
  * from there on, and the lowest one from which a group needs every record. If any group may be missing
  * from the result, everything counts as unread.
  */
-import { type NodeId, partitionKey } from '../../base/id.ts'
-import { offsetsTopic } from '../../protocol/core/api/internal-topics.ts'
-import { coordinatorPartition } from '../coordinators/core/coordinator-partition.ts'
-import { type PartitionId } from '../partitions/core/fetch-session.ts'
-import { type CompactionHold } from '../partitions/log-cleaner.ts'
-import { mapBounded } from '../../runtime/semaphore.ts'
-import { longTermOf } from '../../runtime/skipped-time.ts'
-import { type BrokerDeps } from './broker-deps.ts'
+import { type NodeId, partitionKey } from '../../../base/id.ts'
+import { offsetsTopic } from '../../../protocol/core/api/internal-topics.ts'
+import { coordinatorPartition } from '../../coordinators/core/coordinator-partition.ts'
+import { type PartitionId } from '../../partitions/core/fetch-session.ts'
+import { type CompactionHold } from '../../partitions/log-cleaner.ts'
+import { mapBounded } from '../../../runtime/semaphore.ts'
+import { longTermOf } from '../../../runtime/skipped-time.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 
 type UnreadOffsetsDeps = Pick<
   BrokerDeps,
