@@ -7,7 +7,7 @@ const src = fileURLToPath(new URL('../../src/', import.meta.url))
 
 /** Code that serves no other user: the simulator, the browser and one-shot commands. */
 const singleUser =
-  /^(sim|console|app\/(cli|testkit|local-cluster|doctor|apply|inspect|operations))\//
+  /^((features\/[^/]+\/)?(testkit|sim|console)|app\/(cli|local-cluster|doctor|apply|inspect|operations))\//
 
 /** Names of limits on something other than a number of entries, by their unit. */
 const notCounts =

@@ -47,14 +47,14 @@ export const raftMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'an entry of an older epoch is committed by counting replicas',
-    file: `${core}/high-watermark.ts`,
+    file: `${core}/roles/leader.ts`,
     find: 'majorityEnd === undefined || majorityEnd <= progress.epochStartOffset',
     replacement: 'majorityEnd === undefined',
   },
   {
     ...defaults,
     name: 'the high watermark treats half of the voters as a majority',
-    file: `${core}/high-watermark.ts`,
+    file: `${core}/roles/leader.ts`,
     find: 'ends[Math.floor(ends.length / 2)]',
     replacement: 'ends[Math.max(0, Math.floor(ends.length / 2) - 1)]',
   },
