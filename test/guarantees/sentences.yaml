@@ -668,7 +668,7 @@
       title: offsets expire some time after the last member leaves, and never while the group has members
       mutant:
         - log/coordinators/core/group/offset-expiry.ts
-        - if (group?.type === 'share') return decided([], { expiredCount
+        - if (hasStoredMembers(groups, groupId)) return decided([], { expiredCount
         - if (true) return decided([], { expiredCount
 
 - sentence: The records and offsets of a transaction take effect together or not at all.
