@@ -67,7 +67,7 @@ export type SourceCredentials = Value<typeof sourceCredentials>
 
 /**
  * TLS settings for the source. Certificates and the key are PEM strings or references
- * (`features/mirrors/core/credentials.ts`).
+ * (`features/mirrors/core/secret-references.ts`).
  */
 const sourceTls = shape({
   /** Trusted CA certificates, PEM. Absent: the Node.js defaults. */

@@ -2,7 +2,7 @@
  * Decides the registry requests that delete versions or subjects, or that change configs and modes. The semantics and
  * error codes are those of Confluent's REST API.
  */
-import { type Apis } from '../../../../protocol/core/api/apis.ts'
+import type { Apis } from '../../../../protocol/core/api/apis.ts'
 import { type Outcome, reject } from '../../../../protocol/core/api/error-code.ts'
 import { latestVersion } from '../api/schemas.ts'
 import { decided, type Decision } from '../../../../log/state-machine/core/state-machine.ts'

@@ -1,5 +1,5 @@
 /** Read-only queries on the registry's state. Nothing here parses a schema. */
-import { type Apis } from '../../../../protocol/core/api/apis.ts'
+import type { Apis } from '../../../../protocol/core/api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import {
   latestVersion,
