@@ -1,5 +1,5 @@
 /**
- * What each schema format provides to the table encoder: the fields that a schema maps to, and a decoder from a record's
+ * What each schema format provides to read records as rows: the fields that a schema maps to, and a decoder from a record's
  * value to their cells. A reader knows nothing about the table.
  */
 import { MalformedBytesError } from '../../../../base/bytes.ts'
