@@ -4,9 +4,9 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   // Schedules and scheduled records, which have their own tests.
   schedules: [
     'features/queues/core/api/scheduled.ts#scheduledCountMax',
-    'features/queues/core/schedule/repeating.ts#occurrenceCountMax',
+    'features/queues/core/schedule/repeating/repeating.ts#occurrenceCountMax',
     'features/queues/core/schedule/round.ts#deliveryEntryCountMax',
-    'features/queues/core/schedule/timing.ts#cachedCountMax',
+    'features/queues/core/schedule/repeating/timing.ts#cachedCountMax',
     'features/queues/broker/schedule/dispatcher.ts#changeCountMax',
     'features/queues/broker/schedule/dispatcher.ts#incomingMax',
     'features/queues/broker/schedule/scheduled-record-manager.ts#backlogCountMax',

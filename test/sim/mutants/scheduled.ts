@@ -94,7 +94,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a schedule skips the occurrences that it missed during a failover',
-    file: 'src/features/queues/core/schedule/repeating.ts',
+    file: 'src/features/queues/core/schedule/repeating/repeating.ts',
     find: 'const oldestMs = nowMs - repeat.catchUpMs',
     replacement: 'const oldestMs = nowMs',
   },
@@ -129,7 +129,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'an upsert restarts the count of a schedule',
-    file: 'src/features/queues/core/schedule/schedule-change.ts',
+    file: 'src/features/queues/core/schedule/repeating/schedule-change.ts',
     find: 'count: old?.limit?.count ?? 0',
     replacement: 'count: 0',
   },

@@ -7,7 +7,7 @@ import { SluiceError } from '../../../client/errors.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { fetchAppStatus, listApplications } from '../client/plan/app-status.ts'
 import { type StreamsClient } from '../client/streams-options.ts'
-import { describeDiscards, describeWatermark } from '../admin/streams-status.ts'
+import { describeDiscards, describeWatermark } from './streams-status.ts'
 import { type Finding, note, ok } from '../../../app/doctor/finding.ts'
 
 const concurrencyMax = 8

@@ -19,7 +19,7 @@ import { tasksTopic } from '../../../cluster/ownership/core/names.ts'
 import { resetTargetOf } from '../../../app/operations/positions.ts'
 import { DeletionGuard, type GuardOptions, yesOption } from '../../../app/cli/deletion-guard.ts'
 import { requireUnprotected } from '../../../app/operations/deletion.ts'
-import { describeDiscards, describeWatermark } from '../admin/streams-status.ts'
+import { describeDiscards, describeWatermark } from './streams-status.ts'
 import { recordSchemas } from '../../admin.ts'
 
 const help = `

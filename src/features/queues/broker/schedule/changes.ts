@@ -13,9 +13,9 @@ import {
 } from '../../core/api/schedules.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
 import { scheduleKey } from '../../core/schedule/records.ts'
-import { type ChargeOccurrence } from '../../core/schedule/repeating.ts'
+import { type ChargeOccurrence } from '../../core/schedule/repeating/repeating.ts'
 import { type Round } from '../../core/schedule/round.ts'
-import { decideScheduleChange } from '../../core/schedule/schedule-change.ts'
+import { decideScheduleChange } from '../../core/schedule/repeating/schedule-change.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 
 export interface Change<T> {

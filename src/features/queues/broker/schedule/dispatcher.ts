@@ -25,7 +25,7 @@ import {
   occurrenceCountMax,
   produceOccurrences,
   type ChargeOccurrence,
-} from '../../core/schedule/repeating.ts'
+} from '../../core/schedule/repeating/repeating.ts'
 import { Round, deliveryEntryCountMax, type StoredEntry } from '../../core/schedule/round.ts'
 import {
   type ClockReading,

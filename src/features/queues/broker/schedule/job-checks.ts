@@ -5,7 +5,7 @@
 import { type Offset } from '../../../../base/id.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { deliveredRivalOf, resolveIncoming } from '../../core/schedule/deduplication.ts'
-import { type JobLocation, type JobCheck } from '../../core/schedule/repeating.ts'
+import { type JobLocation, type JobCheck } from '../../core/schedule/repeating/repeating.ts'
 import { type Round, type StoredEntry } from '../../core/schedule/round.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { type ScheduleDeps } from './schedule-deps.ts'
@@ -35,7 +35,7 @@ interface Lookup {
   isSpent?: boolean
 }
 
-/** Checks the jobs that hold the IDs of incoming unique jobs.  */
+/** Checks the jobs that hold the IDs of incoming unique jobs. */
 export class UniqueChecks {
   readonly #deps: ScheduleDeps
   readonly #wake: () => void

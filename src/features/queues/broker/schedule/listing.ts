@@ -19,8 +19,8 @@ import {
   definitionOf,
   describeSchedule,
   upcomingTimes,
-} from '../../core/schedule/schedule-state.ts'
-import { summaryOf } from '../../core/schedule/schedule-summary.ts'
+} from '../../core/schedule/repeating/schedule-state.ts'
+import { summaryOf } from '../../core/schedule/repeating/schedule-summary.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { comparePositions, type Lane, type LanePosition } from '../../core/schedule/schedule.ts'
 import { type ScheduleIndex } from './schedule-index.ts'

@@ -34,7 +34,7 @@ import {
   type ClockStamp,
 } from '../../core/schedule/records.ts'
 import { type StoredEntry } from '../../core/schedule/round.ts'
-import { summaryOf } from '../../core/schedule/schedule-summary.ts'
+import { summaryOf } from '../../core/schedule/repeating/schedule-summary.ts'
 import {
   laneEnd,
   laneRowKey,

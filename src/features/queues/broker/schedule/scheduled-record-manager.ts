@@ -28,18 +28,18 @@ import {
 import { type SchedulesState } from '../../core/health.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { decodeEntry, type Sender } from '../../core/schedule/entry.ts'
-import { OccurrenceQuotas } from '../../core/schedule/occurrence-quotas.ts'
+import { OccurrenceQuotas } from '../../core/schedule/repeating/occurrence-quotas.ts'
 import {
   validateScheduleChange,
   decideScheduleChange,
-} from '../../core/schedule/schedule-change.ts'
+} from '../../core/schedule/repeating/schedule-change.ts'
 import {
   AcceptedWallClock,
   ScheduleClock,
   dueUpTo,
   type ClockReading,
 } from '../../core/schedule/schedule-clock.ts'
-import { problemOf } from '../../core/schedule/schedule-state.ts'
+import { problemOf } from '../../core/schedule/repeating/schedule-state.ts'
 import { type Lane, Schedule } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
 import { type Metric, metric } from '../../../../ports/telemetry.ts'

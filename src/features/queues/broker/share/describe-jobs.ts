@@ -20,7 +20,7 @@ import { ShareStateMachine } from '../../core/coordinator/share-state-machine.ts
 import { isCoordinatorAbsent } from '../../../../log/broker/handlers/find-coordinator.ts'
 import { present } from '../../../../base/assert.ts'
 import { shareStateTopic } from '../../../../protocol/core/api/internal-topics.ts'
-import { type JobLocation } from '../../core/schedule/repeating.ts'
+import { type JobLocation } from '../../core/schedule/repeating/repeating.ts'
 
 export async function describeJobs(
   deps: BrokerDeps,

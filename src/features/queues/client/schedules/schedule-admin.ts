@@ -39,8 +39,8 @@ import {
   type TopicHandle,
 } from '../../../../client/topic-handle.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
-import { cronAmbiguity } from '../../core/schedule/cron-dialects.ts'
-import { timeZoneAmbiguity } from '../../core/schedule/time-zones.ts'
+import { cronAmbiguity } from '../../core/schedule/repeating/cron-dialects.ts'
+import { timeZoneAmbiguity } from '../../core/schedule/repeating/time-zones.ts'
 import { type Serde } from '../../../../base/serde.ts'
 import { subjectOf } from '../../../../protocol/core/record/schema-id.ts'
 import { encodeRecord, withOrderedKey } from '../../../../client/producer/encode-record.ts'

@@ -19,7 +19,7 @@ import { deduplicationKey, type ClockStamp } from './records.ts'
 import { type Round, type StoredEntry } from './round.ts'
 import { timeFor } from './schedule-clock.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
-import { type JobLocation } from './repeating.ts'
+import { type JobLocation } from './repeating/repeating.ts'
 
 /**
  * If an incoming entry is a unique job whose ID belongs to a delivered one, returns where that is. Only its share

@@ -16,7 +16,7 @@ import {
 } from '../../../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../../../base/uuid.ts'
 import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
-import { readRepeat, writeRepeat, type Repeat } from './repeat.ts'
+import { readRepeat, writeRepeat, type Repeat } from './repeating/repeat.ts'
 
 const kinds = ['at', 'delay', 'dead', 'incoming', 'repeat', 'receipt'] as const
 const receiptOutcomes = ['delivered', 'duplicate', 'cancelled', 'replaced'] as const

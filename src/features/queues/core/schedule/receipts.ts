@@ -16,7 +16,7 @@ import { hasJobIdPlaceholder } from '../../../../protocol/core/record/job-id-hea
 import { retryHeaderName } from '../../../../protocol/core/record/retry-headers.ts'
 import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
-import { occurrenceIn } from './occurrence-headers.ts'
+import { occurrenceIn } from './repeating/occurrence-headers.ts'
 import { type ClockStamp } from './records.ts'
 import { dueUpTo } from './schedule-clock.ts'
 

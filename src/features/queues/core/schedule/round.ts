@@ -28,7 +28,7 @@ import {
   deadOccurrencePrefix,
 } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
-import { occurrenceIn } from './occurrence-headers.ts'
+import { occurrenceIn } from './repeating/occurrence-headers.ts'
 import { hasWindow, receiptOf, topicRetentionMsOf } from './receipts.ts'
 import {
   deduplicationKey,
@@ -39,7 +39,7 @@ import {
 } from './records.ts'
 import { type ClockReading, dueUpTo } from './schedule-clock.ts'
 import { nameOf, type Lane, type LaneRow, type Schedule } from './schedule.ts'
-import { type Overlap } from './repeat.ts'
+import { type Overlap } from './repeating/repeat.ts'
 
 /** The maximum number of entries in one delivery batch. */
 export const deliveryEntryCountMax = 1000

@@ -30,7 +30,7 @@ import {
   type ScheduleRecord,
   type DeliveryBatch,
 } from './records.ts'
-import { summaryOf, type ScheduleSummary } from './schedule-summary.ts'
+import { summaryOf, type ScheduleSummary } from './repeating/schedule-summary.ts'
 import { hasShare } from '../../../../base/fair-share.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'

@@ -21,7 +21,7 @@ export interface SinkTime {
   readonly passableMs: () => number
 }
 
-/** Writes to one repartition topic: a stamp on each record, and markers to all partitions.  */
+/** Writes to one repartition topic: a stamp on each record, and markers to all partitions. */
 export class ProgressWriter {
   /** The memory that all records so far would take while they wait downstream. */
   writtenBytes = 0

@@ -22,7 +22,7 @@ interface NodeTimer {
   readonly delayMs: number
 }
 
-/** The time of one input of a `TaskClock`: a time of an input topic, or a lane of a reorder buffer.  */
+/** The time of one input of a `TaskClock`: a time of an input topic, or a lane of a reorder buffer. */
 export interface ClockInput {
   ms: number
   /** Where `TaskClock.advance` moves `ms`. */

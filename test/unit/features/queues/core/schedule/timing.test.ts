@@ -1,6 +1,6 @@
 /** Tests the occurrences of cron expressions and intervals, especially around daylight-saving changes. */
 import { expect, test } from 'vitest'
-import { occurrenceAfter } from '../../../../../../src/features/queues/core/schedule/timing.ts'
+import { occurrenceAfter } from '../../../../../../src/features/queues/core/schedule/repeating/timing.ts'
 
 function after(cron: string, timeZone: string, afterMs: number): number {
   const next = occurrenceAfter({ type: 'cron', cron, timeZone }, afterMs)

@@ -2,9 +2,9 @@
  * Charges the occurrences of schedules to the `producer_byte_rate` of their owners, on one broker. An occurrence has no
  * client ID, so the quota is the one that the owner would have without one.
  */
-import { RateLimiter } from '../../../../base/rate-limiter.ts'
-import { RecentMap } from '../../../../base/recent-map.ts'
-import { effectiveQuota, type QuotaLayer } from '../../../../config/client-quotas.ts'
+import { RateLimiter } from '../../../../../base/rate-limiter.ts'
+import { RecentMap } from '../../../../../base/recent-map.ts'
+import { effectiveQuota, type QuotaLayer } from '../../../../../config/client-quotas.ts'
 
 const budgetCountMax = 10_000
 /** As for a producer, a quota that is far too low slows a schedule down but never stops it. */

@@ -2,10 +2,10 @@
  * What a replica keeps in memory of each schedule: everything but the contents of its record. That is enough to tell
  * whether the schedule can deliver, and whom it belongs to, without reading the index.
  */
-import { present } from '../../../../base/assert.ts'
-import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
-import { schemaHeaderBytes } from '../../../../protocol/core/record/schema-id.ts'
-import { type Entry } from './entry.ts'
+import { present } from '../../../../../base/assert.ts'
+import { recordBytesMax } from '../../../../../protocol/core/record/batch-writer.ts'
+import { schemaHeaderBytes } from '../../../../../protocol/core/record/schema-id.ts'
+import { type Entry } from '../entry.ts'
 import { occurrenceHeaders } from './occurrence-headers.ts'
 
 export interface ScheduleSummary {

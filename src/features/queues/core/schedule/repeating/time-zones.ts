@@ -2,7 +2,7 @@
  * The time zones that a schedule accepts: those that `Intl` knows, except ambiguous abbreviations. A stored schedule
  * with such an abbreviation keeps the meaning that `Intl` gives it.
  */
-import { RecentMap } from '../../../../base/recent-map.ts'
+import { RecentMap } from '../../../../../base/recent-map.ts'
 
 /** Abbreviations that `Intl` resolves to an unexpected zone, such as Bangladesh for `BST`. */
 const misreadPattern = /^(ACT|ART|AST|BST|ECT|NST|SST)$/i

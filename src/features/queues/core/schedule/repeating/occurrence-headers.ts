@@ -1,8 +1,8 @@
 /** The headers that tie the record of an occurrence to its schedule. */
-import { textOf, utf8 } from '../../../../base/bytes.ts'
-import { occurrenceHeaderNames } from '../api/schedules.ts'
-import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
-import { type Entry } from './entry.ts'
+import { textOf, utf8 } from '../../../../../base/bytes.ts'
+import { occurrenceHeaderNames } from '../../api/schedules.ts'
+import { type RecordHeader } from '../../../../../protocol/core/record/batch-writer.ts'
+import { type Entry } from '../entry.ts'
 
 /** Returns all headers of the schedule's occurrence at `atMs`. */
 export function occurrenceHeaders(schedule: Entry, atMs: number): readonly RecordHeader[] {

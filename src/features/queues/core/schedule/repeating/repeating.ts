@@ -4,22 +4,27 @@
  *
  * Invariant: both are in one atomic batch, and a schedule's times only increase, so no occurrence gets two records.
  */
-import { assert, present } from '../../../../base/assert.ts'
-import { utf8 } from '../../../../base/bytes.ts'
+import { assert, present } from '../../../../../base/assert.ts'
+import { utf8 } from '../../../../../base/bytes.ts'
 import {
   partitionIndex,
   type Offset,
   type PartitionIndex,
   type TopicId,
-} from '../../../../base/id.ts'
-import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
-import { partitionOfKey } from '../../../../client/core/murmur2.ts'
-import { batchHeaderBytes } from '../../../../protocol/core/record/batch-header.ts'
-import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
-import { deadOccurrencePrefix, throttledReason, unknownOverlapPrefix, type Entry } from './entry.ts'
+} from '../../../../../base/id.ts'
+import { type Outcome } from '../../../../../protocol/core/api/error-code.ts'
+import { partitionOfKey } from '../../../../../client/core/murmur2.ts'
+import { batchHeaderBytes } from '../../../../../protocol/core/record/batch-header.ts'
+import { recordBytesMax } from '../../../../../protocol/core/record/batch-writer.ts'
+import {
+  deadOccurrencePrefix,
+  throttledReason,
+  unknownOverlapPrefix,
+  type Entry,
+} from '../entry.ts'
 import { occurrenceHeaders } from './occurrence-headers.ts'
 import { dueAtOf, withRecord, type Repeat } from './repeat.ts'
-import { type Round, type StoredEntry } from './round.ts'
+import { type Round, type StoredEntry } from '../round.ts'
 import { occurrenceAfter } from './timing.ts'
 
 /** The maximum number of occurrences in one round. A cron time costs up to a millisecond of the event loop. */

@@ -1,6 +1,6 @@
 /** The state of a schedule as its entry stores it, with its encoding and the rules for when it ends. */
-import { type ByteReader, type ByteWriter } from '../../../../base/bytes.ts'
-import { offset, partitionIndex, type Offset, type PartitionIndex } from '../../../../base/id.ts'
+import { type ByteReader, type ByteWriter } from '../../../../../base/bytes.ts'
+import { offset, partitionIndex, type Offset, type PartitionIndex } from '../../../../../base/id.ts'
 
 /** When a schedule's occurrences are. Those of an interval are at `anchorMs` plus multiples of `everyMs`. */
 export type Timing =

@@ -2,12 +2,16 @@
  * Decides requests to create, update, pause, resume, run and remove a schedule. Each is idempotent, so a client can repeat
  * it after a lost response, and every instance of an application can upsert its schedules when it starts.
  */
-import { present } from '../../../../base/assert.ts'
-import { equalBytes } from '../../../../base/bytes.ts'
-import { partitionIndex } from '../../../../base/id.ts'
-import { reject, type Outcome, type Rejection } from '../../../../protocol/core/api/error-code.ts'
-import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
-import { nameProblem } from '../api/scheduled.ts'
+import { present } from '../../../../../base/assert.ts'
+import { equalBytes } from '../../../../../base/bytes.ts'
+import { partitionIndex } from '../../../../../base/id.ts'
+import {
+  reject,
+  type Outcome,
+  type Rejection,
+} from '../../../../../protocol/core/api/error-code.ts'
+import { scheduledTopic } from '../../../../../protocol/core/api/internal-topics.ts'
+import { nameProblem } from '../../api/scheduled.ts'
 import {
   catchUpMsDefault,
   occurrenceHeaderNames,
@@ -17,13 +21,16 @@ import {
   type ChangeScheduleRequest,
   type ChangeScheduleResponse,
   type ScheduleDefinition,
-} from '../api/schedules.ts'
-import { partitionOfName } from './scheduled-partition.ts'
-import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
-import { recordBytesMax, type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
-import { encodeEntry, type Entry, type Sender } from './entry.ts'
-import { hasShare } from '../../../../base/fair-share.ts'
-import { scheduleKey } from './records.ts'
+} from '../../api/schedules.ts'
+import { partitionOfName } from '../scheduled-partition.ts'
+import { type MetadataImage } from '../../../../../cluster/metadata/core/image/image.ts'
+import {
+  recordBytesMax,
+  type RecordHeader,
+} from '../../../../../protocol/core/record/batch-writer.ts'
+import { encodeEntry, type Entry, type Sender } from '../entry.ts'
+import { hasShare } from '../../../../../base/fair-share.ts'
+import { scheduleKey } from '../records.ts'
 import { isEnded, type Repeat, type Timing } from './repeat.ts'
 import {
   occurrenceOf,
@@ -32,8 +39,8 @@ import {
   withRepeat,
   type ChargeOccurrence,
 } from './repeating.ts'
-import { type Round, type StoredEntry } from './round.ts'
-import { jumpConfirmMs } from './schedule-clock.ts'
+import { type Round, type StoredEntry } from '../round.ts'
+import { jumpConfirmMs } from '../schedule-clock.ts'
 import { describeSchedule } from './schedule-state.ts'
 import { summaryOf } from './schedule-summary.ts'
 import { occurrenceAfter } from './timing.ts'

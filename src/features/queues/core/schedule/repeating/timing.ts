@@ -3,7 +3,7 @@
  * every time in and starts no timer. Results depend on this process's time zone data, so callers store them.
  */
 import { Cron } from 'croner'
-import { reject, type Outcome } from '../../../../protocol/core/api/error-code.ts'
+import { reject, type Outcome } from '../../../../../protocol/core/api/error-code.ts'
 import { type Timing } from './repeat.ts'
 import { canonicalTimeZone } from './time-zones.ts'
 

@@ -6,9 +6,14 @@ import {
   type ScheduleDefinition,
   type ScheduleDescription,
   type ScheduleTiming,
-} from '../api/schedules.ts'
-import { deadOccurrencePrefix, throttledReason, unknownOverlapPrefix, type Entry } from './entry.ts'
-import { type EntryValidator } from './entry-validator.ts'
+} from '../../api/schedules.ts'
+import {
+  deadOccurrencePrefix,
+  throttledReason,
+  unknownOverlapPrefix,
+  type Entry,
+} from '../entry.ts'
+import { type EntryValidator } from '../entry-validator.ts'
 import { dueAtOf, isEnded, type Repeat } from './repeat.ts'
 import { repeatOf } from './repeating.ts'
 import { type ScheduleSummary } from './schedule-summary.ts'
