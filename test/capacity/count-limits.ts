@@ -35,7 +35,7 @@ export function countLimits(): readonly CountLimit[] {
         id: `${path}#${name}`,
         value: Number(value.replaceAll('_', '')),
       }))
-    const settings = path.startsWith('config/settings')
+    const settings = /^(config|features\/[^/]+(\/core)?)\/settings/.test(path)
       ? [...text.matchAll(/^ {2}'([a-z.]*\b(?:max|limit)\b[a-z.]*)':/gm)]
       : []
     const counts = settings.filter(([, id = '']) => !/\b(ms|bytes|seconds|ratio|rate)\b/.test(id))

@@ -1,5 +1,5 @@
 /**
- * The pure logic that other features may use: reading records as rows, Avro's encoding, the parsers of schemas, and the
+ * The pure logic that other features may use: the types of rows, Avro's encoding, the parsers of schemas, and the
  * registry's stored state.
  */
 export { type SchemaType } from './api/schemas.ts'
@@ -21,7 +21,6 @@ export {
   type RestorePlan,
   storedLeaderEpoch,
 } from './registry/snapshot.ts'
-export { avroRows } from './rows/avro-rows.ts'
 export {
   type Cell,
   columnCountMax,
@@ -32,7 +31,6 @@ export {
   type Row,
   valueCountMax,
 } from './rows/cells.ts'
-export { jsonRows } from './rows/json-rows.ts'
 export {
   cellsOf,
   jsonText,

@@ -11,7 +11,8 @@ import { encodeBatches } from '../broker/encode-batches.ts'
 import { ParquetFileReader } from './file-reader.ts'
 import { ParquetFileWriter, rowGroupLimits, type StoredGroup } from './file-writer.ts'
 import { parquetSchemaOf } from './parquet-schema.ts'
-import { avroRows, jsonRows, type Row } from '../../schemas/core/index.ts'
+import { type Row } from '../../schemas/core/index.ts'
+import { avroRows, jsonRows } from '../../schemas/core/rows/index.ts'
 import { protobufRows } from '../../schemas/host/index.ts'
 
 const parts: EncodingParts = {

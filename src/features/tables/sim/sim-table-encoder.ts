@@ -14,7 +14,8 @@ import { type Compressor } from '../../../ports/compressor.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { type TableEncoder } from '../ports.ts'
 import { encodeBatches } from '../broker/encode-batches.ts'
-import { avroRows, type Cell, cellsOf, jsonRows, type Row } from '../../schemas/core/index.ts'
+import { type Cell, cellsOf, type Row } from '../../schemas/core/index.ts'
+import { avroRows, jsonRows } from '../../schemas/core/rows/index.ts'
 
 const parts: EncodingParts = {
   formats: {

@@ -61,7 +61,7 @@ test.each(['app/server/serve.ts', 'app/sdk/index.ts'])(
     }
     expect(loaded.size).toBeGreaterThan(100)
     const perRecord =
-      /hyparquet|tables\/host\/(?!thread-encoder)|tables\/broker\/rows|(avro|json|protobuf)-rows|rows\/encoding/
+      /hyparquet|tables\/host\/(?!thread-encoder)|tables\/broker\/encode-batches|(avro|json|protobuf)-rows|rows\/encoding/
     expect([...loaded].filter((name) => perRecord.test(name.replace(source('').href, '')))).toEqual(
       [],
     )
