@@ -31,7 +31,7 @@ const features = readdirSync(join(root, 'src/features'), { withFileTypes: true }
 const tsc = ['node_modules/typescript/bin/tsc', '--singleThreaded', '--skipLibCheck', '--noEmit']
 const typeChecks = [
   [...tsc, '-p', '.'],
-  [...tsc, '-p', 'src/console'],
+  [...tsc, '-p', 'src'],
 ]
 const build = ['--eval', "await (await import('./scripts/entry/build.js')).build()"]
 

@@ -9,6 +9,7 @@ import { type Queue } from '../src/features/queues/client/worker/queue.ts'
 import { type QueueOptions } from '../src/features/queues/client/worker/queue-options.ts'
 import { sdkFeatures } from '../src/features/sdk.ts'
 
+// eslint-disable-next-line sluice/restricted-syntax -- tests also use the members that only a `ClusterClient` has
 export class PortableClient extends ClusterClient {
   constructor(ports: ClientPorts, options: ClientOptions = {}) {
     super(ports, options, sdkFeatures)

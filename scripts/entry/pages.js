@@ -22,7 +22,7 @@ export async function buildPages() {
   const bundled = await rolldown({
     input: `${root}src/console/main.tsx`,
     platform: 'browser',
-    tsconfig: `${root}src/console/tsconfig.json`,
+    tsconfig: `${root}src/tsconfig.json`,
   })
   const { output } = await bundled.generate({ format: 'esm', minify: true })
   await bundled.close()

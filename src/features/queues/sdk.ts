@@ -57,7 +57,7 @@ declare module '../../client/admin/admin.ts' {
 /** @internal */
 export const queues: SdkFeature = {
   methods: {
-    jobs: async (client: ClusterClient, name: string, options?: JobQueueOptions<unknown>) => {
+    jobs: async (client: ClusterClient, name: string, options?: JobQueueOptions) => {
       keepFreedMemory()
       return openJobs(client, name, options)
     },

@@ -58,7 +58,7 @@ export async function printCounts(shell: Shell, queues: readonly QueueCountsView
     )
 }
 
-export function noteCounts(shell: Shell, queues: readonly QueueCountsView[]): void {
+function noteCounts(shell: Shell, queues: readonly QueueCountsView[]): void {
   for (const { topic, counts, problem } of queues) {
     const text =
       counts && jobStates.map((state) => `${countText(counts, state)} ${state}`).join(', ')

@@ -54,7 +54,9 @@ async function diagnose(
     Promise.all([
       gatherCluster(client.admin),
       gatherClients(client, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
-      ...cliFeatures.flatMap((feature) => feature.diagnose?.(client, shell) ?? []),
+      ...cliFeatures
+        .flatMap(({ diagnose: check }) => check ?? [])
+        .map(async (check) => check(client, shell)),
     ]),
   )
   const doubted = new Set(diagnoses.map(({ doubtedCheck }) => doubtedCheck))
