@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { supportedFeatures } from '../../src/cluster/metadata/core/features.ts'
-import { fixedFeatures, toKafkaLevel } from '../../src/protocol/kafka/core/apis/feature-levels.ts'
+import { fixedFeatures, toKafkaLevel } from '../../src/protocol/kafka/core/apis/admin/features.ts'
 import { controllerKafkaApis, kafkaApis } from '../../src/protocol/kafka/core/apis/table.ts'
 
 /** Reads a golden file and splits each line into words. */

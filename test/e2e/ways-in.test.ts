@@ -29,7 +29,7 @@ import {
   saslHandshakeApi,
 } from '../../src/protocol/kafka/core/schemas/security.ts'
 import { mappings } from '../../src/protocol/grpc/mapping/table.ts'
-import { messageCodec } from '../../src/protocol/grpc/mapping/message-codec.ts'
+import { messageCodec } from '../../src/protocol/grpc/mapping/shape-codec.ts'
 import { sluice } from '../processes/command.ts'
 import {
   longFetchTimeout,

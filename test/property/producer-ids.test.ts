@@ -6,7 +6,7 @@ import {
   type InitProducerIdRequest,
   type ProducerIdentity,
 } from '../../src/protocol/core/api/producer-ids.ts'
-import { initProducerId } from '../../src/protocol/kafka/core/apis/producer-ids.ts'
+import { initProducerId } from '../../src/protocol/kafka/core/apis/transactions.ts'
 import { consumerSubscription } from '../../src/protocol/kafka/core/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../src/protocol/kafka/core/versioned.ts'
 import { runPlan } from '../unit/protocol/kafka/core/run-plan.ts'

@@ -9,8 +9,8 @@ import { asyncCallOrigins } from '../../host/system/async-call-origins.ts'
 import {
   type ClientAuthenticator,
   ScramAuthenticator,
+  TokenAuthenticator,
 } from '../../protocol/grpc/auth/client-authenticator.ts'
-import { TokenAuthenticator } from '../../protocol/grpc/auth/token-authenticator.ts'
 import { GrpcTransport } from '../../protocol/grpc/client/transport.ts'
 import { useNativeCrc32c } from '../../host/system/native-crc32c.ts'
 import { nodeDiagnostics } from '../../host/system/node-diagnostics.ts'

@@ -1,6 +1,6 @@
 /** The engine ports with which a node that has not started yet sends requests to controllers. */
 import { type Settings } from '../../config/settings.ts'
-import { nodeAuthenticator } from '../../protocol/grpc/auth/node-authenticator.ts'
+import { nodeAuthenticator } from '../../protocol/grpc/auth/client-authenticator.ts'
 import { GrpcTransport } from '../../protocol/grpc/client/transport.ts'
 import { systemClock } from '../../host/system/system-clock.ts'
 import { CertificateError } from '../../host/tls/keystore.ts'

@@ -16,19 +16,14 @@ import { dispatch, failureOf, type ListenerService } from '../listener/dispatch.
 import type { ConnectionMemory } from '../listener/memory-pool.ts'
 import { unauthenticatedFrameBytesMax } from '../listener/limits.ts'
 import { ServerRequestContext } from '../listener/request-context.ts'
-import { AdmissionQueue } from './admission-queue.ts'
-import { ResponseQueue } from './response-queue.ts'
-import { ResponseWriter } from './response-writer.ts'
-import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
-import { encodeResponse } from './encode-response.ts'
+import { ResponseWriter, ResponseQueue } from './response-writer.ts'
 import {
-  executePlan,
-  type FinalStep,
-  type OperationCall,
-  type PlanExecutor,
-} from './execute-plan.ts'
-import { FrameDecoder } from './frame-decoder.ts'
-import { FrameReservation } from './frame-reservation.ts'
+  type DecodedRequest,
+  decodeRequest,
+  type InvalidRequest,
+  encodeResponse,
+} from './request-codec.ts'
+import { FrameDecoder, readInto, FrameReservation } from './frame-decoder.ts'
 import {
   fetchResponseBytesMax,
   defaultTimeoutMs,
@@ -41,9 +36,14 @@ import {
 import { KafkaAuthenticator, type SaslReply } from './kafka-authenticator.ts'
 import type { RejectionLog } from '../listener/rejection-log.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
-import { readInto } from './socket-reads.ts'
 import { type Movement, watchProgress } from '../../host/system/sockets/socket-progress.ts'
-import { ConnectionState } from './core/apis/plan.ts'
+import {
+  ConnectionState,
+  type ConcurrentOperations,
+  type OperationSteps,
+  type Step,
+} from './core/apis/plan.ts'
+import type { ItemBudget } from '../listener/item-budget.ts'
 
 export interface KafkaConnectionOptions {
   readonly service: ListenerService
@@ -481,4 +481,131 @@ export class KafkaConnection {
 
 function addLength(sum: number, { length }: Uint8Array): number {
   return sum + length
+}
+
+interface AdmissionQueueOptions {
+  readonly budget: ItemBudget
+  readonly memory: ConnectionMemory
+  /** Whether the connection must not start a request now. Call `retrySoon` when that may have changed. */
+  readonly isAtLimit: () => boolean
+  /** Starts the request in a frame, or returns false when it has to wait for the budget. */
+  readonly admit: (frame: Uint8Array) => boolean
+}
+
+/**
+ * Queues the undecoded frames of one Kafka connection, in order, while the first of them waits for the connection's
+ * limits or for the node's item budget. The connection is paused meanwhile, so the queue holds at most the frames of
+ * one socket read.
+ */
+class AdmissionQueue {
+  readonly #options: AdmissionQueueOptions
+  readonly #frames: Uint8Array[] = []
+  /** Set while the first frame waits for the budget. */
+  #stopWaiting: (() => void) | undefined
+  #isRetryDue = false
+
+  constructor(options: AdmissionQueueOptions) {
+    this.#options = options
+  }
+
+  get isWaiting(): boolean {
+    return this.#frames.length > 0
+  }
+
+  push(frame: Uint8Array): void {
+    if (!this.isWaiting && this.#tryAdmit(frame)) return
+    this.#options.memory.add(frame.length)
+    this.#frames.push(frame)
+  }
+
+  /** Starts no request synchronously, because the broker may be in the middle of completing one. */
+  retrySoon(): void {
+    if (!this.isWaiting || this.#isRetryDue || this.#stopWaiting !== undefined) return
+    this.#isRetryDue = true
+    queueMicrotask(this.#retry)
+  }
+
+  /** Starts the waiting produce requests, because a client with `acks=0` may disconnect once it has written them. */
+  close(): void {
+    this.#stopWaiting?.()
+    for (const frame of this.#frames.splice(0))
+      if (isProduce(frame) && !this.#options.admit(frame)) return
+  }
+
+  #tryAdmit(frame: Uint8Array): boolean {
+    const { budget, admit, isAtLimit } = this.#options
+    if (isAtLimit()) return false
+    if (admit(frame)) return true
+    this.#stopWaiting = budget.wait(this.#retry)
+    return false
+  }
+
+  readonly #retry = (): void => {
+    this.#stopWaiting = undefined
+    this.#isRetryDue = true
+    for (let frame; (frame = this.#frames[0]) !== undefined && this.#tryAdmit(frame);) {
+      this.#frames.shift()
+      this.#options.memory.add(-frame.length) // This also notifies the connection, which resumes reading after the last frame.
+    }
+    this.#isRetryDue = false
+  }
+}
+
+/** A request starts with its API key, which is 0 for Produce. */
+function isProduce(frame: Uint8Array): boolean {
+  return frame[0] === 0 && frame[1] === 0
+}
+
+interface OperationCall<A extends ApiName> {
+  readonly operation: A
+  readonly request: Apis[A]['request']
+  readonly timeoutMs?: number | undefined
+}
+
+type FinalStep = Exclude<Step<unknown>, { readonly next: unknown }>
+
+/** Performs the steps of one request. `R` identifies the request. */
+interface PlanExecutor<R> {
+  readonly call: <A extends ApiName>(
+    request: R,
+    call: OperationCall<A>,
+    onOutcome: (outcome: Outcome<Apis[A]['response']>) => void,
+  ) => void
+  readonly finish: (request: R, step: FinalStep) => void
+}
+
+/** Executes the steps of a plan (`protocol/kafka/core/apis/plan.ts`) until one ends the request. */
+function executePlan<R>(executor: PlanExecutor<R>, request: R, step: Step<unknown>): void {
+  if ('operation' in step) executeOne(executor, request, step)
+  else if ('operations' in step) {
+    let pendingCount = step.operations.length
+    // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
+    const start = <A extends ApiName>(one: ConcurrentOperations[A]): void => {
+      executor.call<A>(request, one, (outcome) => {
+        one.onOutcome(outcome)
+        if (--pendingCount === 0) continuePlan(executor, request, step.next())
+      })
+    }
+    for (const one of step.operations) start(one)
+  } else executor.finish(request, step)
+}
+
+// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
+function executeOne<R, A extends ApiName>(
+  executor: PlanExecutor<R>,
+  request: R,
+  step: OperationSteps<unknown>[A],
+): void {
+  executor.call<A>(request, step, (outcome) => {
+    continuePlan(executor, request, step.next(outcome))
+  })
+}
+
+/** An outcome may arrive in the middle of the broker's work, where no further operation may start. */
+function continuePlan<R>(executor: PlanExecutor<R>, request: R, step: Step<unknown>): void {
+  if ('next' in step)
+    queueMicrotask(() => {
+      executePlan(executor, request, step)
+    })
+  else executor.finish(request, step)
 }

@@ -1,16 +1,27 @@
 /**
  * Splits the bytes of a Kafka connection into frames: a 4-byte length followed by that many bytes. Each frame has its
- * own buffer, and a socket can read the rest of a large frame directly into it (`socket-reads.ts`). That buffer grows
- * with the bytes received, so a client cannot cause a large allocation just by declaring a length.
+ * own buffer, and a socket can read the rest of a large frame directly into it. That buffer grows with the bytes
+ * received, so a client cannot cause a large allocation just by declaring a length.
  */
 import { Buffer } from 'node:buffer'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { frameCapacityOf } from '../listener/limits.ts'
+import type { Socket } from 'node:net'
+import { Readable } from 'node:stream'
+import { TLSSocket } from 'node:tls'
+import { readDirectly, type ReadTarget } from '../../host/system/sockets/direct-reads.ts'
+import { skipReadQueue } from '../../host/system/sockets/skip-read-queue.ts'
+import { isTestedNode } from '../../host/system/node-version.ts'
+import type { ConnectionMemory, PartialFrame } from '../listener/memory-pool.ts'
+import { reservationThresholdBytes } from './limits.ts'
 
 const lengthBytes = 4
 /** A raw SASL token can be this short. */
 const frameBytesMin = 1
 const noBytes = new Uint8Array(0)
+
+/** Limits the uncounted copy that is queued if the socket is paused before the read. */
+const directReadBytesMax = 256 * 1024
 
 export interface FrameDecoderOptions {
   /** Called for each frame, because a client may send larger frames once it has authenticated. */
@@ -98,5 +109,104 @@ export class FrameDecoder {
     const capacity = isReserved ? frameCapacityOf(this.#length, receivedBytes) : receivedBytes
     this.#frame = Buffer.allocUnsafeSlow(capacity)
     if (this.#filledBytes > 0) this.#frame.set(start.subarray(0, this.#filledBytes))
+  }
+}
+
+/** The buffer of the last chunk that any socket emitted, unless it is shared. */
+let lastChunk: ArrayBuffer | undefined
+
+/**
+ * Reads a Kafka connection: a plaintext socket directly into its frames, and a TLS socket in chunks.
+ *
+ * Passes all further bytes of the socket to `target`, in order, except while the socket is paused.
+ */
+export function readInto(socket: Socket, target: ReadTarget): void {
+  if (!useOwnBuffers(socket, target)) skipReadQueue(socket)
+  socket.on('data', (chunk: Buffer) => {
+    target.onChunk(chunk)
+    if (isTestedNode) freePreviousChunk(chunk)
+  })
+}
+
+function useOwnBuffers(socket: Socket, target: ReadTarget): boolean {
+  const isFlowing = (): boolean => socket.readableFlowing === true && socket.readableLength === 0
+  const freeSpace = (): Uint8Array | undefined => {
+    const space = target.freeSpace()
+    return space !== undefined && isFlowing() ? space.subarray(0, directReadBytesMax) : undefined
+  }
+  if (socket instanceof TLSSocket || !readDirectly(socket, { ...target, freeSpace }, isFlowing))
+    return false
+  Object.assign(socket, {
+    // With `onread`, a socket's own methods start and stop reading regardless of its queue. The queue could then grow
+    // without a limit, and a paused socket would not notice that its client has disconnected.
+    pause: Readable.prototype.pause.bind(socket),
+    resume: Readable.prototype.resume.bind(socket),
+    read: Readable.prototype.read.bind(socket),
+  })
+  return true
+}
+
+/** Left to V8, copied chunks would cause frequent full collections. Node still uses the current chunk during its event. */
+function freePreviousChunk({ buffer, byteLength }: Buffer): void {
+  if (lastChunk?.detached === false) lastChunk.transfer(0)
+  lastChunk = buffer instanceof ArrayBuffer && buffer.byteLength === byteLength ? buffer : undefined
+}
+
+interface FrameReservationOptions extends PartialFrame {
+  readonly memory: ConnectionMemory
+  /** Called when a reservation succeeds after a wait. */
+  readonly onReserved: () => void
+}
+
+/**
+ * The memory that a Kafka connection reserves for the full length of its partially received frame. The connection does
+ * not read while it waits for that memory.
+ */
+export class FrameReservation {
+  readonly #options: FrameReservationOptions
+  #phase: 'none' | 'waiting' | 'held' = 'none'
+  /** Releases the memory, or cancels the wait for it. */
+  #undo: (() => void) | undefined
+
+  constructor(options: FrameReservationOptions) {
+    this.#options = options
+  }
+
+  /** Whether the connection must not read for lack of memory. A reserved frame may exceed the connection's limit. */
+  isOutOfMemory(): boolean {
+    return this.#phase === 'none' ? this.#options.memory.isFull() : this.#phase === 'waiting'
+  }
+
+  /** Reserves memory for the current frame, unless it is small. Returns false while the reservation waits. */
+  reserve(bytes: number): boolean {
+    if (this.#phase !== 'none') return this.#phase === 'held'
+    if (bytes <= reservationThresholdBytes || this.#tryReserve(bytes)) return true
+    this.#phase = 'waiting'
+    this.#undo = this.#options.memory.wait(() => {
+      if (!this.#tryReserve(bytes)) return false
+      this.#options.onReserved()
+      return true
+    })
+    return false
+  }
+
+  /** Call when the frame is complete, and when the connection closes. */
+  release(): void {
+    const undo = this.#undo
+    this.#phase = 'none'
+    this.#undo = undefined
+    undo?.()
+  }
+
+  #tryReserve(bytes: number): boolean {
+    const { memory, progressAtMs, end } = this.#options
+    if (!memory.tryReserve(bytes)) return false
+    const untrackFrame = memory.trackFrame({ progressAtMs, end })
+    this.#phase = 'held'
+    this.#undo = () => {
+      untrackFrame()
+      memory.add(-bytes)
+    }
+    return true
   }
 }

@@ -3,17 +3,17 @@
  * starts with `PRI ` is HTTP/2 and goes to gRPC. A Kafka request starts with its length instead.
  */
 import { lookup } from 'node:dns/promises'
-import { createServer, isIP, type Socket } from 'node:net'
+import { createServer, isIP, type Socket, type Server } from 'node:net'
 import { type TLSSocket } from 'node:tls'
 import type { Endpoint } from '../core/api/endpoint.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import type { ConnectionRejection } from '../../ports/transport.ts'
 import { type ServerTls, peerOf, TlsAcceptor } from '../../host/tls/tls-acceptor.ts'
 import type { Admission } from './connection-quotas.ts'
-import { backlogCountMax, handshakeMsMax } from './limits.ts'
-import { limitConnections } from './descriptor-budget.ts'
+import { backlogCountMax, handshakeMsMax, connectionCountMax } from './limits.ts'
 import type { PendingConnections } from './pending-connections.ts'
 import { type ConnectionReserve, reservedConnectionCount } from './connection-reserve.ts'
+import { openFileCountMax } from '../../host/system/files/open-files.ts'
 
 /** The parts of a listener that receive its connections. */
 export interface ConnectionHandlers {
@@ -58,6 +58,12 @@ const http2Start = 0x50524920
  * invalid.
  */
 const handshakeStart = 0x1603
+
+/** The open connections of each listener. Like `ulimit -n`, this belongs to the process. */
+const counts = new Map<Server, number>()
+
+/** The connections that a listener accepts beyond its limit. */
+const reserves = new WeakMap<Server, number>()
 
 /**
  * Binds the endpoint. A host name is resolved here, and only its first address is used. If all addresses were tried, a
@@ -232,4 +238,50 @@ function bindErrorMessage({ listener, host, port }: Endpoint, error: Error): str
   }
   if (error.message.includes('EACCES')) return `${prefix}: permission denied for this port.`
   return `${prefix}: ${error.message}.`
+}
+
+/**
+ * Shares the descriptors for connections among the listeners of the process, so that together they leave some for
+ * storage. Each listener may always have a few connections, or clients could lock out the controllers.
+ *
+ * Returns a function for the server's connection callback, which gives the reason if the new one is over the limit.
+ */
+export function limitConnections(
+  server: Server,
+  onRejected: (peer: string, reason: string, kind: ConnectionRejection) => void,
+  descriptorCountMax = openFileCountMax(),
+  reservedCount = 0,
+): () => string | undefined {
+  reserves.set(server, reservedCount)
+  const limit = (): number => server.maxConnections - reservedCount
+  const reason = (): string =>
+    `the listener has reached its limit of ${limit()} connections (at most 100000, and three quarters of ulimit -n for all listeners together)`
+  const count = (change: number): void => {
+    const before = counts.get(server)
+    if (before !== undefined) counts.set(server, before + change)
+    let totalCount = 0
+    for (const ownCount of counts.values()) totalCount += ownCount
+    for (const [each, ownCount] of counts)
+      each.maxConnections =
+        connectionCountMax(descriptorCountMax, totalCount - ownCount) + (reserves.get(each) ?? 0)
+  }
+  const onClose = (): void => {
+    count(-1)
+  }
+  server.once('listening', () => {
+    counts.set(server, 0)
+    count(0)
+  })
+  server.once('close', () => {
+    counts.delete(server)
+    count(0)
+  })
+  server.on('connection', (socket: Socket) => {
+    count(1)
+    socket.once('close', onClose)
+  })
+  server.on('drop', (dropped) => {
+    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, reason(), 'limit')
+  })
+  return () => ((counts.get(server) ?? 0) < limit() ? undefined : reason())
 }

@@ -1,9 +1,9 @@
 /**
- * The client side of SASL authentication over gRPC, and its SCRAM implementation. SCRAM never sends the password, and
- * the server must prove that it also knows the user's credential.
+ * The client side of SASL authentication over gRPC, with SCRAM or an access token, for the SDK and between nodes. SCRAM
+ * never sends the password, and the server must prove that it also knows the user's credential.
  */
 import { type Outcome, reject } from '../../core/api/error-code.ts'
-import type { PasswordCredentials } from '../../core/security/jaas-config.ts'
+import { type PasswordCredentials, readJaasCredentials } from '../../core/security/jaas-config.ts'
 import {
   type SaltParameters,
   ScramClient,
@@ -12,6 +12,10 @@ import {
 } from '../../core/security/scram.ts'
 import type { SaslResult, SaslMessage } from './sasl-messages.ts'
 import { systemPasswords } from '../../../host/system/security/system-passwords.ts'
+import { bearerMessage } from '../../core/security/bearer.ts'
+import { findListener, listenerNameOf } from '../../../base/listener-name.ts'
+import { usesSasl, protocolOf } from '../../../config/security-protocol.ts'
+import { type Settings } from '../../../config/settings.ts'
 
 /** Sends one SASL message to the server and returns its response. */
 export type Exchange = (message: SaslMessage) => Promise<SaslResult>
@@ -93,5 +97,50 @@ export class ScramAuthenticator implements ClientAuthenticator {
     const salted = systemPasswords.salted(mechanism, this.#credentials.password, salting)
     this.#saltedPasswords.set(key, salted)
     return salted
+  }
+}
+
+/**
+ * The client side of SASL/OAUTHBEARER over gRPC. The application obtains the access tokens from its identity provider.
+ */
+export class TokenAuthenticator implements ClientAuthenticator {
+  readonly #token: () => Promise<string>
+
+  /** `token` is called for every authentication, so it can return a new token before the old one expires. */
+  constructor(token: () => Promise<string>) {
+    this.#token = token
+  }
+
+  async authenticate(exchange: Exchange, session = ''): Promise<Outcome<ClientSession>> {
+    let token: string
+    try {
+      token = await this.#token()
+    } catch (cause) {
+      const reason = cause instanceof Error ? cause.message : String(cause)
+      return reject('SASL_AUTHENTICATION_FAILED', `Cannot obtain an access token: ${reason}.`)
+    }
+    const authBytes = bearerMessage(token)
+    const response = await exchange({ mechanism: 'OAUTHBEARER', session, authBytes })
+    return response.ok ? { ok: true, value: response.value } : response
+  }
+}
+
+/**
+ * Selects the SASL credentials (`sasl.jaas.config`) that a node uses when it connects to the listeners of other nodes.
+ *
+ * Returns a lookup by listener name, which yields undefined for a listener without SASL. A missing or unknown name
+ * means the first controller listener, as it does for TLS (`host/tls/node-tls.ts`).
+ */
+export function nodeAuthenticator(
+  settings: Settings,
+): (listener: string | undefined) => ClientAuthenticator | undefined {
+  const credentials = readJaasCredentials(settings['sasl.jaas.config'])
+  if (credentials === undefined) return () => undefined
+  const authenticator = new ScramAuthenticator(credentials)
+  const controllers = settings['controller.listener.names']
+  const known = [...settings.listeners.map(listenerNameOf), ...controllers]
+  return (name) => {
+    const listener = findListener(known, name ?? '') ?? controllers[0] ?? ''
+    return usesSasl(protocolOf(settings, listener)) ? authenticator : undefined
   }
 }

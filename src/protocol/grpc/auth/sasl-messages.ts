@@ -1,7 +1,7 @@
 /** Encodes and decodes the messages of the `sluice.v1.SaslExchange` service, for both the client and the server. */
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { smallRequest } from '../codec/frame.ts'
-import { errorFromWire, errorToWire } from '../mapping/errors.ts'
+import { errorFromWire, errorToWire } from '../mapping/translation.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 import { codecOf, type MessageCodec } from '../proto.ts'

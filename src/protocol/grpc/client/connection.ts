@@ -5,7 +5,7 @@
  *
  * Invariant: after the first connection fault nothing more is sent, and all in-flight requests reject with that fault.
  */
-import type { Socket } from 'node:net'
+import { type Socket } from 'node:net'
 import {
   Client,
   type ClientUnaryCall,
@@ -13,6 +13,10 @@ import {
   Metadata,
   type ServiceError,
   status,
+  type ChannelCredentials,
+  credentials,
+  type ChannelOptions,
+  type CallOptions,
 } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
@@ -21,7 +25,11 @@ import { type Clock } from '../../../ports/clock.ts'
 import { TransportFault } from '../../../ports/fault.ts'
 import type { ConnectOptions, RequestOptions, ResponseListener } from '../../../ports/transport.ts'
 import { backgroundOf, keepAlive } from '../../../runtime/background.ts'
-import { type ClientTls } from '../../../host/tls/client-handshake.ts'
+import {
+  type ClientTls,
+  encrypt,
+  type HandshakeOptions,
+} from '../../../host/tls/client-handshake.ts'
 import { ClientStream, type StreamOwner } from './client-stream.ts'
 import {
   helloBytes,
@@ -32,7 +40,12 @@ import {
 } from '../codec/frame.ts'
 import { encodeMessage } from '../codec/protobuf-writer.ts'
 import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
-import { clientRequestCountMax, livenessLimits } from '../limits.ts'
+import {
+  clientRequestCountMax,
+  livenessLimits,
+  frameBytesMax,
+  unaryTimeoutMsMax,
+} from '../limits.ts'
 import { type Mapping } from '../mapping/mapping.ts'
 import { mappings } from '../mapping/table.ts'
 import type { ClientAuthenticator, Exchange } from '../auth/client-authenticator.ts'
@@ -43,15 +56,20 @@ import {
   readSaslResult,
   writeSaslMessage,
 } from '../auth/sasl-messages.ts'
-import { helloResponseKey, helloKey, helloRejectionKey, sessionKey } from '../metadata-keys.ts'
-import { openCall } from '../fast-path/client-call.ts'
+import {
+  helloResponseKey,
+  helloKey,
+  helloRejectionKey,
+  sessionKey,
+  handlingTimeoutKey,
+} from '../metadata-keys.ts'
+import { openCall, fastPathOptions } from '../fast-path/client-call.ts'
 import { ConnectWatch } from './connect-watch.ts'
-import { createChannelCredentials } from './channel-credentials.ts'
 import { breaksConnection, type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
 import { LinkState, linkSampleMs } from '../../../client/core/link-state.ts'
-import { SocketSampler } from '../liveness.ts'
-import { clientOptions } from './channel-options.ts'
-import { deadlineAfter, timeoutExcludingTransfer, type UnaryTimeout } from './unary-timeout.ts'
+import { SocketSampler, pingOptions } from '../liveness.ts'
+import { clientWindowOptions } from '../http2-internals.ts'
+import { diagnosticClientId } from '../../core/api/clients.ts'
 
 const sampler = new SocketSampler(linkSampleMs)
 
@@ -465,4 +483,119 @@ export class Connection {
     if (hasRequests && isRecent && this.#watch.wasOpen) return
     this.close(this.#watch.faultOf(`${connect.host}:${connect.port} does not respond.`))
   }
+}
+
+interface Connector {
+  connect: (socket: Socket) => Promise<unknown>
+}
+
+/** The private API of grpc-js credentials that this file uses. */
+interface CredentialsInternals {
+  _createSecureConnector?: (...args: readonly unknown[]) => Connector
+}
+
+interface ChannelCredentialsOptions {
+  /** If true, the connection does not keep the process alive. */
+  readonly unrefsSockets: boolean
+  /** Absent for a plaintext connection. */
+  readonly tls?: HandshakeOptions | undefined
+  /** Called when the TCP connection is established. */
+  readonly onConnected: (socket: Socket) => void
+}
+
+/**
+ * Creates the grpc-js credentials of an outgoing connection, plaintext or TLS.
+ *
+ * They also unref the sockets of SDK clients. grpc-js keeps the process alive while a stream is open, and a client's
+ * streams stay open until it is closed, so a program that forgot to close its client would never exit. The timers of
+ * in-flight requests keep the process alive instead.
+ *
+ * grpc-js 1.14 has no option for this, but it passes each new socket to the channel's credentials. If another version
+ * does not, programs must close their clients, only timeouts detect a dead peer, and TLS failures have less helpful
+ * messages.
+ */
+function createChannelCredentials({
+  unrefsSockets,
+  tls,
+  onConnected,
+}: ChannelCredentialsOptions): ChannelCredentials {
+  const channelCredentials =
+    tls === undefined
+      ? credentials.createInsecure()
+      : credentials.createFromSecureContext(tls.certificates.current().context)
+  const internals = channelCredentials as unknown as CredentialsInternals
+  const create = internals._createSecureConnector?.bind(channelCredentials)
+  if (create === undefined) return channelCredentials
+  internals._createSecureConnector = (...args) => {
+    const connector = create(...args)
+    const connect = connector.connect.bind(connector)
+    connector.connect = async (socket) => {
+      onConnected(socket)
+      if (unrefsSockets) unrefSocket(socket)
+      if (tls === undefined) return connect(socket)
+      const encrypted = await encrypt(socket, tls)
+      if (unrefsSockets) unrefSocket(encrypted)
+      return { socket: encrypted, secure: true }
+    }
+    return connector
+  }
+  return channelCredentials
+}
+
+function unrefSocket(socket: Socket): void {
+  socket.unref()
+  socket.ref = () => socket // The HTTP/2 session calls `ref` when it opens its first stream.
+}
+
+/** The grpc-js options of a dedicated connection, with no retries, and no DNS lookups other than the host name. */
+function clientOptions({ role, hello }: ConnectOptions): ChannelOptions {
+  return {
+    ...clientWindowOptions,
+    ...fastPathOptions,
+    'grpc.use_local_subchannel_pool': 1,
+    'grpc.enable_channelz': 0,
+    'grpc.enable_http_proxy': 0,
+    'grpc.service_config_disable_resolution': 1,
+    'grpc.max_receive_message_length': frameBytesMax,
+    'grpc.max_send_message_length': -1,
+    ...pingOptions(livenessLimits[role].pingMs),
+    // Unlike the Hello, this is also sent with the calls that authenticate.
+    'grpc.primary_user_agent':
+      hello.clientId === diagnosticClientId ? diagnosticClientId : 'sluice',
+  }
+}
+
+interface UnaryTimeout {
+  readonly metadata: Metadata
+  readonly options: CallOptions
+  readonly cancel?: () => void
+}
+
+function deadlineAfter(timeoutMs: number): CallOptions {
+  return { deadline: Date.now() + Math.min(timeoutMs, unaryTimeoutMsMax) }
+}
+
+/**
+ * The timeout of a unary call: gRPC's own deadline, or a timer that waits while a slow link is transferring bytes.
+ *
+ * Sets no gRPC deadline, which the server would also apply to sending its response. It runs in real time like one.
+ */
+function timeoutExcludingTransfer(
+  base: Metadata,
+  timeoutMs: number,
+  link: LinkState,
+  onTimeout: () => void,
+): UnaryTimeout {
+  const limitMs = Math.min(Math.ceil(timeoutMs), unaryTimeoutMsMax)
+  const metadata = base.clone()
+  metadata.set(handlingTimeoutKey, String(limitMs))
+  const check = (): void => {
+    if (link.sinceSlowMs < limitMs) timer = setTimeout(check, limitMs - link.sinceSlowMs)
+    else onTimeout()
+  }
+  let timer = setTimeout(check, limitMs)
+  const cancel = (): void => {
+    clearTimeout(timer)
+  }
+  return { metadata, options: {}, cancel }
 }

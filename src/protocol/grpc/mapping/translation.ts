@@ -10,14 +10,15 @@
  * `field-overrides.ts` translates the fields that differ in other ways. A shape that does not match its message is a
  * bug, which the tests detect.
  */
+import type * as wire from '../messages.ts'
 import { assert, present } from '../../../base/assert.ts'
 import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
-import { type ErrorCode, type ItemError } from '../../core/api/error-code.ts'
+import { type ErrorCode, type ItemError, outcomeOf } from '../../core/api/error-code.ts'
 import { type Fields, type Kind, readId, readNumber } from '../../core/api/shape.ts'
-import type { Refusal } from '../messages.ts'
-import { errorFromWire, errorToWire } from './errors.ts'
+import type { Refusal, Written } from '../messages.ts'
 import { fieldOverrides, type FieldTranslation } from './field-overrides.ts'
 import type { WireField, WireTypes } from './wire-types.ts'
+import { errorNumbers } from '../codec/error-codec.ts'
 
 type Converter = (value: unknown) => unknown
 type PlainObject = Record<string, unknown>
@@ -253,4 +254,16 @@ function wordTranslation(
       throw new MalformedBytesError(`'${shown}' is none of ${kind.words.join(', ')}`)
     },
   }
+}
+
+export function errorToWire(error: ItemError): Written<wire.Refusal> {
+  const outcome = outcomeOf(error.code) === 'refused' ? 'OUTCOME_REFUSED' : 'OUTCOME_UNKNOWN'
+  return { code: error.code, outcome, message: error.message }
+}
+
+/** A missing code, or an unknown one from a newer version, becomes UNKNOWN_SERVER_ERROR. */
+export function errorFromWire({ code, message }: wire.Refusal): ItemError {
+  const known: ErrorCode =
+    code !== 'NO_ERROR' && code in errorNumbers ? code : 'UNKNOWN_SERVER_ERROR'
+  return { code: known, message }
 }

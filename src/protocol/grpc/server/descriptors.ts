@@ -3,10 +3,17 @@
  * but the Go and buf parsers reject them: type names are relative, map entries are named after their field, and
  * optional fields look like oneof members. This file fixes all three.
  */
-import { type MessageTypeDefinition } from '@grpc/proto-loader'
+import {
+  type MessageTypeDefinition,
+  loadSync,
+  type Options,
+  type PackageDefinition,
+} from '@grpc/proto-loader'
 import { present } from '../../../base/assert.ts'
 import { codecIn, pathOf, serviceFiles } from '../proto.ts'
-import { loadWith } from './proto-files.ts'
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 
 /** A .proto file as the reflection service serves it. */
 export interface DescribedFile {
@@ -129,4 +136,23 @@ function absoluteName(name: string, scope: string, symbols: ReadonlyMap<string, 
     if (found !== undefined) return `.${found}`
   }
   return `.${name}`
+}
+
+/**
+ * Loads the given original .proto files together, without caching. They are in `proto/` at the package root, next to
+ * `src/` and `dist/`. Only nodes read them; the SDK never does.
+ */
+export function loadWith(paths: readonly string[], options: Options): PackageDefinition {
+  return loadSync([...paths], { ...options, includeDirs: [findProtoDirectory()] })
+}
+
+function findProtoDirectory(): string {
+  let at = dirname(fileURLToPath(import.meta.url))
+  while (!existsSync(join(at, 'proto', 'sluice', 'v1', 'log.proto'))) {
+    const parent = dirname(at)
+    if (parent === at)
+      throw new Error('The proto directory of the package is missing: reinstall the package.')
+    at = parent
+  }
+  return join(at, 'proto')
 }

@@ -9,6 +9,9 @@ import {
   ServerCredentials,
   type ServerDuplexStream,
   type UntypedHandleCall,
+  type ServerInterceptingCall,
+  type ServerInterceptor,
+  status,
 } from '@grpc/grpc-js'
 import { type ApiName, apiNames } from '../../core/api/apis.ts'
 import { type ListenerService } from '../../listener/dispatch.ts'
@@ -17,7 +20,6 @@ import { undecoded } from './admission.ts'
 import { type CallFrame, readCallFrame } from '../codec/frame.ts'
 import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
 import { useFastPath } from '../fast-path/server-call.ts'
-import { limitDecompression } from './compressed-calls.ts'
 import { type Drainable, healthService, registerHealth } from './health.ts'
 import {
   connectionIdleMsMax,
@@ -39,8 +41,12 @@ import { Http2Sessions, type Http2SessionsOptions } from './http2-sessions.ts'
 import { unaryHandler } from './unary-handler.ts'
 import { setSessionLimits, http2ServersOf } from '../http2-internals.ts'
 import { pingOptions, SocketSampler } from '../liveness.ts'
-import { screenReservedCalls } from './reserved-calls.ts'
 import { type ConnectionReserve } from '../../listener/connection-reserve.ts'
+import { Semaphore } from '../../../runtime/semaphore.ts'
+import type { Http2Server, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
+import { diagnosticClientId } from '../../core/api/clients.ts'
+import { peerOf } from '../../../host/tls/tls-acceptor.ts'
+import { connectionLimitPrefix } from '../status.ts'
 
 export interface GrpcServerOptions extends Pick<
   Http2SessionsOptions,
@@ -213,4 +219,88 @@ function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
   }
   const streamPath = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
   server.register(streamPath, handler, asBuffer, decode, 'bidi')
+}
+
+interface DecompressingCall extends Pick<ServerInterceptingCall, 'getPeer'> {
+  readonly incomingEncoding: string
+  start: ServerInterceptingCall['start']
+  decompressMessage: (message: Buffer, encoding: string) => Buffer | Promise<Buffer>
+}
+
+/** grpc-js ends the call with the code and details of the error. */
+class ExhaustedError extends Error {
+  readonly code = status.RESOURCE_EXHAUSTED
+  readonly details =
+    'The node has no memory for this compressed message now: retry, or send it uncompressed.'
+}
+
+/**
+ * Limits the memory for gRPC messages that a client has compressed (`grpc-encoding`). grpc-js limits the size of each
+ * message, but decompresses all received messages concurrently, and 64 KiB can expand to 64 MiB. With this interceptor
+ * a listener decompresses one message at a time, and charges the result to the connection until it is delivered.
+ *
+ * grpc-js has no option for this, so the interceptor replaces a private method of the call. Uncompressed calls are not
+ * affected.
+ */
+function limitDecompression(memoryOf: (peer: string) => ConnectionMemory): ServerInterceptor {
+  // The receive windows limit how many messages can wait.
+  const semaphore = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
+  return (_method, call) => {
+    const base = call as unknown as DecompressingCall
+    if (base.incomingEncoding !== 'identity') limitCall(base, memoryOf(base.getPeer()), semaphore)
+    return call as ServerInterceptingCall
+  }
+}
+
+function limitCall(call: DecompressingCall, memory: ConnectionMemory, semaphore: Semaphore): void {
+  const decompress = call.decompressMessage.bind(call)
+  const start = call.start.bind(call)
+  /** The sizes of the messages that are decompressed and not yet delivered, oldest first. */
+  const undeliveredSizes: number[] = []
+  let isCancelled = false
+  call.decompressMessage = async (message, encoding) =>
+    semaphore.run(async () => {
+      const decompressed = isCancelled ? undefined : await decompress(message, encoding)
+      if (isCancelled || decompressed === undefined || !memory.tryReserve(decompressed.length))
+        throw new ExhaustedError()
+      undeliveredSizes.push(decompressed.length)
+      return decompressed
+    })
+  call.start = (listener) => {
+    start({
+      ...listener,
+      onReceiveMessage: (message) => {
+        memory.add(-(undeliveredSizes.shift() ?? 0))
+        listener.onReceiveMessage(message)
+      },
+      onCancel: () => {
+        isCancelled = true
+        for (const bytes of undeliveredSizes.splice(0)) memory.add(-bytes)
+        listener.onCancel()
+      },
+    })
+  }
+}
+
+/**
+ * Serves only diagnostic commands on a connection that is over a limit. Any other call gets the limit as its status.
+ * Call after all other listeners for streams have been added.
+ */
+function screenReservedCalls(server: Http2Server, reserve: ConnectionReserve): void {
+  const listeners = server.listeners('stream')
+  server.removeAllListeners('stream')
+  server.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+    const peer = stream.session === undefined ? '' : peerOf(stream.session.socket)
+    const reason = reserve.reasonOf(peer)
+    if (reason === undefined || headers['user-agent']?.startsWith(diagnosticClientId) === true) {
+      reserve.claim(peer)
+      for (const listener of listeners) Reflect.apply(listener, server, [stream, headers])
+      return
+    }
+    stream.on('error', () => undefined)
+    if (stream.closed || stream.destroyed) return
+    const details = `${connectionLimitPrefix}: ${reason}. To find the client that holds them, run sluice doctor`
+    const trailers = { 'grpc-status': status.UNAVAILABLE, 'grpc-message': encodeURI(details) }
+    stream.respond({ 'content-type': 'application/grpc', ...trailers }, { endStream: true })
+  })
 }

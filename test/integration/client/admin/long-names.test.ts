@@ -12,7 +12,7 @@ import {
 } from '../../../../src/protocol/core/api/internal-topics.ts'
 import { encodeBatch } from '../../../../src/protocol/core/record/batch-writer.ts'
 import { parseBatches } from '../../../../src/protocol/core/record/parsed-batches.ts'
-import { listGroups } from '../../../../src/protocol/kafka/core/apis/group-admin.ts'
+import { listGroups } from '../../../../src/protocol/kafka/core/apis/admin/group-admin.ts'
 import {
   withTieredCluster,
   type TieredFixture,

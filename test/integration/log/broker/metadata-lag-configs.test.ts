@@ -2,7 +2,7 @@
 import { assert, expect, test } from 'vitest'
 import { reject } from '../../../../src/protocol/core/api/error-code.ts'
 import { BatchWriter } from '../../../../src/protocol/core/record/batch-writer.ts'
-import { incrementalAlterConfigs } from '../../../../src/protocol/kafka/core/apis/configs.ts'
+import { incrementalAlterConfigs } from '../../../../src/protocol/kafka/core/apis/admin/configs.ts'
 import { runPlan } from '../../../unit/protocol/kafka/core/run-plan.ts'
 import { enableBackups } from '../../features/tiered-storage/backup/point-fixture.ts'
 import { type ClusterFixture, onCluster } from '../../client/cluster-fixture.ts'

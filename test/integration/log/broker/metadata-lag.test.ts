@@ -7,7 +7,7 @@ import { encodeBatch } from '../../../../src/protocol/core/record/batch-writer.t
 import {
   alterConfigs,
   incrementalAlterConfigs,
-} from '../../../../src/protocol/kafka/core/apis/configs.ts'
+} from '../../../../src/protocol/kafka/core/apis/admin/configs.ts'
 import { StreamsApp } from '../../../../src/features/streams/client/streams-app.ts'
 import { runPlan } from '../../../unit/protocol/kafka/core/run-plan.ts'
 import { type ClusterFixture, onCluster } from '../../client/cluster-fixture.ts'

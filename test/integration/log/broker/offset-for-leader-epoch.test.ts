@@ -2,8 +2,10 @@
 import { expect, test } from 'vitest'
 import { epoch, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type LeaderEpochEnd } from '../../../../src/protocol/core/api/offset-for-leader-epoch.ts'
-import { listOffsets } from '../../../../src/protocol/kafka/core/apis/list-offsets.ts'
-import { offsetForLeaderEpoch } from '../../../../src/protocol/kafka/core/apis/offset-for-leader-epoch.ts'
+import {
+  listOffsets,
+  offsetForLeaderEpoch,
+} from '../../../../src/protocol/kafka/core/apis/partition-offsets.ts'
 import { type KafkaApi } from '../../../../src/protocol/kafka/core/apis/plan.ts'
 import { batchOf, withBrokers, type BrokerFixture } from './broker-fixture.ts'
 

@@ -7,7 +7,7 @@ import { type ProduceResponse } from '../../../../src/protocol/core/api/produce.
 import { type TopicNames } from '../../../../src/protocol/core/api/topic-names.ts'
 import { apiVersionsApi, metadataApi } from '../../../../src/protocol/kafka/core/schemas/cluster.ts'
 import { fetchApi, produceApi } from '../../../../src/protocol/kafka/core/schemas/log.ts'
-import { encodeResponse } from '../../../../src/protocol/kafka/encode-response.ts'
+import { encodeResponse } from '../../../../src/protocol/kafka/request-codec.ts'
 import { type ServedApi, ServedApis } from '../../../../src/protocol/kafka/served-apis.ts'
 import { pipelineLimits } from '../../../../src/protocol/listener/limits.ts'
 import { RejectionLog } from '../../../../src/protocol/listener/rejection-log.ts'

@@ -5,8 +5,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import {
   FrameDecoder,
   type FrameDecoderOptions,
+  readInto,
 } from '../../../../src/protocol/kafka/frame-decoder.ts'
-import { readInto } from '../../../../src/protocol/kafka/socket-reads.ts'
 import { allowReadsIntoMessages } from '../../../../src/host/system/sockets/direct-reads.ts'
 import { deferred } from '../grpc/fixture.ts'
 

@@ -11,7 +11,7 @@ import { errorNumbers } from '../../../../src/protocol/kafka/core/error-numbers.
 import { apiVersionsApi, metadataApi } from '../../../../src/protocol/kafka/core/schemas/cluster.ts'
 import { listGroupsApi } from '../../../../src/protocol/kafka/core/schemas/groups.ts'
 import { produceApi } from '../../../../src/protocol/kafka/core/schemas/log.ts'
-import { decodeRequest } from '../../../../src/protocol/kafka/decode-request.ts'
+import { decodeRequest } from '../../../../src/protocol/kafka/request-codec.ts'
 import { ServedApis } from '../../../../src/protocol/kafka/served-apis.ts'
 import { kafkaFrame, kafkaLists, kafkaRequest } from '../../../limits/large-requests.ts'
 import { deferred, waitTimeoutMs, serve } from '../grpc/fixture.ts'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { limitConnections } from '../../../../src/protocol/listener/descriptor-budget.ts'
+import { limitConnections } from '../../../../src/protocol/listener/bind.ts'
 
 /** Connects until the server rejects a connection, and returns its ends of the others. */
 async function fill(server: Server): Promise<Socket[]> {

@@ -16,7 +16,7 @@ import {
 } from '../api/share-groups.ts'
 import { type Read } from '../../../../protocol/kafka/core/schema.ts'
 import { shareAcknowledgeApi, shareFetchApi } from './share-group-messages.ts'
-import { groupByTopic } from '../../../../protocol/kafka/core/apis/group-by-topic.ts'
+import { groupByTopic } from '../../../../protocol/kafka/core/apis/partition-mapping.ts'
 import {
   LeaderHints,
   type NodeEndpoint,

@@ -16,15 +16,18 @@ import {
 import {
   mapPartitions,
   unknownTopic,
+  groupByTopic,
 } from '../../../../protocol/kafka/core/apis/partition-mapping.ts'
 import {
   intervalAfterLeaving,
   rejectEmpty,
 } from '../../../../protocol/kafka/core/apis/consumer-groups.ts'
 import { coordinatorErrorNumber } from '../../../../protocol/kafka/core/apis/coordinator-error.ts'
-import { groupsOfType } from '../../../../protocol/kafka/core/apis/described-groups.ts'
-import { memberFields, operationsOn } from '../../../../protocol/kafka/core/apis/group-admin.ts'
-import { groupByTopic } from '../../../../protocol/kafka/core/apis/group-by-topic.ts'
+import {
+  memberFields,
+  operationsOn,
+  groupsOfType,
+} from '../../../../protocol/kafka/core/apis/admin/group-admin.ts'
 import {
   errorFields,
   kafkaApi,

@@ -20,7 +20,12 @@ import {
   type TopologySpec,
   streamsStatuses,
 } from '../../../../protocol/core/api/streams-tasks.ts'
-import { operationsOn } from '../../../../protocol/kafka/core/apis/group-admin.ts'
+import {
+  operationsOn,
+  assignmentEpochOf,
+  clientHostOf,
+  groupsOfType,
+} from '../../../../protocol/kafka/core/apis/admin/group-admin.ts'
 import { type Read, type Written } from '../../../../protocol/kafka/core/schema.ts'
 import { streamsGroupDescribeApi, streamsGroupHeartbeatApi } from './streams-group-messages.ts'
 import {
@@ -31,11 +36,6 @@ import {
   coordinatorErrorNumber,
   heartbeatErrorNumber,
 } from '../../../../protocol/kafka/core/apis/coordinator-error.ts'
-import {
-  assignmentEpochOf,
-  clientHostOf,
-  groupsOfType,
-} from '../../../../protocol/kafka/core/apis/described-groups.ts'
 import { kafkaApi, type Step, toPartitionIndex } from '../../../../protocol/kafka/core/apis/plan.ts'
 import { topicToWire, topologyFromWire } from './streams-topology.ts'
 

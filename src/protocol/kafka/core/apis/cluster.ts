@@ -1,4 +1,7 @@
-/** Metadata, DescribeCluster and DescribeTopicPartitions. All three are served by the `metadata` operation. */
+/**
+ * Metadata, DescribeCluster and DescribeTopicPartitions. The `metadata` operation serves all three, and also
+ * DescribeCluster on a controller listener.
+ */
 import { type TopicNames } from '../../../core/api/topic-names.ts'
 import { clusterName } from '../../../core/security/acl.ts'
 import { type NodeId } from '../../../../base/id.ts'
@@ -12,11 +15,15 @@ import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { errorNumbers } from '../error-numbers.ts'
 import { describeClusterApi, describeTopicPartitionsApi, metadataApi } from '../schemas/cluster.ts'
 import { authorizedOperations } from './authorized-operations.ts'
-import { rejectEndpointType } from './endpoint-type.ts'
 import { errorFields, errorNumber, kafkaApi, noTopicId, topLevelErrorOf } from './plan.ts'
 
 /** Versions 10 and 11 have the field for a topic ID, but Kafka rejects its use. */
 const topicIdsFrom = 12
+
+const endpointTypes = { broker: 1, controller: 2 } as const
+
+const mismatchedEndpointType = 114
+const unsupportedEndpointType = 115
 
 export const metadata = kafkaApi(metadataApi, {
   needs: ['metadata'],
@@ -236,5 +243,71 @@ function partitionFields(
     replicaNodes: replicas,
     isrNodes: isr,
     offlineReplicas: replicas.filter((id) => !online.has(id)),
+  }
+}
+
+const cluster = { type: 'cluster', name: clusterName } as const
+
+/**
+ * DescribeCluster on a controller listener (KIP-919). Kafka's admin client sends it instead of Metadata when it is
+ * given `bootstrap.controllers`, and then sends its requests to the active controller.
+ */
+export const describeControllers = kafkaApi(describeClusterApi, {
+  needs: ['metadata'],
+  plan: (request, { topics, version }) => ({
+    operation: 'metadata',
+    request: { topics: 'none' },
+    next: (outcome) => {
+      const none = { clusterId: '', brokers: [] }
+      if (!outcome.ok) return { response: { ...errorFields(outcome), ...none } }
+      // As in Kafka, only administrators may learn the controllers' addresses.
+      const denial = topics.rejectionTo?.('alter', cluster)
+      if (denial !== undefined) topics.onDenied?.(denial)
+      const error =
+        denial === undefined
+          ? rejectEndpointType(request.endpointType, 'controller', version)
+          : errorFields(denial)
+      if (error !== undefined) return { response: { ...error, ...none } }
+      const { clusterId, controllerId = -1, brokers } = outcome.value
+      return {
+        response: {
+          errorCode: 0,
+          endpointType: endpointTypes.controller,
+          clusterId,
+          controllerId,
+          brokers: brokers.map((controller) => {
+            const { nodeId: brokerId, ...fields } = brokerFields(controller)
+            return { brokerId, ...fields, isFenced: false }
+          }),
+          ...(request.includeClusterAuthorizedOperations && {
+            clusterAuthorizedOperations: authorizedOperations(topics, cluster),
+          }),
+        },
+      }
+    },
+  }),
+})
+
+/**
+ * Checks the endpoint type of DescribeCluster (KIP-919), by which a client learns that it was given the wrong kind of
+ * address.
+ *
+ * Returns the error fields for a request that does not expect this kind of listener.
+ */
+function rejectEndpointType(
+  requested: number,
+  own: keyof typeof endpointTypes,
+  version: number,
+): ReturnType<typeof errorFields> | undefined {
+  if (requested === endpointTypes[own]) return undefined
+  if (requested !== endpointTypes.broker && requested !== endpointTypes.controller) {
+    const errorMessage = `There is no endpoint type ${requested}: use 1 for brokers or 2 for controllers.`
+    return { errorCode: unsupportedEndpointType, errorMessage }
+  }
+  const option = own === 'broker' ? '--bootstrap-server' : '--bootstrap-controller'
+  return {
+    // Version 0 predates the error code.
+    errorCode: version === 0 ? errorNumbers.INVALID_REQUEST : mismatchedEndpointType,
+    errorMessage: `This is the address of a ${own}: use it with ${option}.`,
   }
 }

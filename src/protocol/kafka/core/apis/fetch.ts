@@ -5,7 +5,6 @@ import { type PartitionFetch, type PartitionFetched } from '../../../core/api/fe
 import { PartitionMap } from '../../../../base/partition-map.ts'
 import { type Read, type Written } from '../schema.ts'
 import { fetchApi } from '../schemas/log.ts'
-import { checkDivergence, type DivergingEpoch, type EpochCheck } from './fetch-divergence.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { errorForClient, unknownTopic } from './partition-mapping.ts'
 import { type FetchContext, type SessionPartition } from './fetch-sessions.ts'
@@ -272,4 +271,55 @@ function responseOf(
 function failedRead(requested: SessionPartition, error: ItemError | undefined): PartitionResponse {
   const { topic: name, topicId } = requested
   return failed(requested, error && errorForClient({ name, topicId }, error))
+}
+
+/** The last epoch that both logs have, and where it ends in the leader's. */
+interface DivergingEpoch {
+  readonly epoch: number
+  readonly endOffset: number
+}
+
+interface EpochCheck {
+  readonly entry: PartitionFetch
+  readonly lastFetchedEpoch: number
+}
+
+/**
+ * Truncation detection in Fetch (KIP-595). A client may send the leader epoch of the last record that it fetched. If
+ * the leader's log does not continue that record, the client gets the point of divergence instead of records.
+ *
+ * Calls `next` with the entries that must not be read. An entry that this broker cannot check is left to the fetch.
+ */
+function checkDivergence<Response>(
+  checks: readonly EpochCheck[],
+  next: (diverged: ReadonlyMap<PartitionFetch, DivergingEpoch | ItemError>) => Step<Response>,
+): Step<Response> {
+  const partitions = checks.map(
+    ({ entry: { topicId, partition, leaderEpoch }, lastFetchedEpoch }) => ({
+      topicId,
+      partition,
+      epoch: epoch(lastFetchedEpoch),
+      ...(leaderEpoch !== undefined && { leaderEpoch }),
+    }),
+  )
+  return {
+    operation: 'offset-for-leader-epoch',
+    request: { partitions },
+    next: (outcome) => {
+      const diverged = new Map<PartitionFetch, DivergingEpoch | ItemError>()
+      for (const [index, { entry, lastFetchedEpoch }] of checks.entries()) {
+        const result = outcome.ok ? outcome.value.partitions[index] : undefined
+        if (result === undefined || result.error !== undefined) continue
+        const { end } = result
+        if (end === undefined)
+          diverged.set(entry, {
+            code: 'OFFSET_OUT_OF_RANGE',
+            message: `there is no leader epoch ${lastFetchedEpoch}`,
+          })
+        else if (end.epoch < lastFetchedEpoch || end.endOffset < entry.fetchOffset)
+          diverged.set(entry, end)
+      }
+      return next(diverged)
+    },
+  }
 }

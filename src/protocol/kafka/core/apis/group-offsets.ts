@@ -18,9 +18,9 @@ import {
   mapPartitions,
   rejectMissingPartition,
   withPartitions,
+  groupByTopic,
 } from './partition-mapping.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { groupByTopic } from './group-by-topic.ts'
 import {
   errorNumber,
   kafkaApi,

@@ -148,3 +148,15 @@ export function unknownTopic(
   if (rejection !== undefined) names.onDenied?.(rejection)
   return rejection ?? { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
 }
+
+/** Groups a flat list by topic, in order of first appearance, as most Kafka responses nest it. */
+export function groupByTopic<T extends { readonly topic: string }, R>(
+  items: readonly T[],
+  toPartition: (item: T) => R,
+): readonly { readonly topic: string; readonly partitions: readonly R[] }[] {
+  const topics = new Map<string, R[]>()
+  for (const item of items) {
+    topics.getOrInsert(item.topic, []).push(toPartition(item))
+  }
+  return [...topics].map(([topic, partitions]) => ({ topic, partitions }))
+}

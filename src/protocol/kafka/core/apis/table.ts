@@ -1,48 +1,62 @@
 /**
  * The table of Kafka APIs that Sluice serves. A listener serves an API if it has all the operations that the API needs.
  */
-import { createAcls, deleteAcls, describeAcls } from './acls.ts'
-import { apiVersions } from './api-versions.ts'
-import { describeCluster, describeTopicPartitions, metadata } from './cluster.ts'
+import { createAcls, deleteAcls, describeAcls } from './admin/acls.ts'
+import {
+  describeCluster,
+  describeTopicPartitions,
+  metadata,
+  describeControllers,
+} from './cluster.ts'
 import {
   alterConfigs,
   describeConfigs,
   incrementalAlterConfigs,
   listConfigResources,
-} from './configs.ts'
-import { alterClientQuotas, describeClientQuotas } from './client-quotas.ts'
+} from './admin/configs.ts'
+import { alterClientQuotas, describeClientQuotas } from './admin/client-quotas.ts'
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from './classic-groups.ts'
 import { consumerGroupHeartbeat } from './consumer-groups.ts'
-import { describeControllers } from './controllers.ts'
 import { findCoordinator } from './coordinators.ts'
-import { deleteRecords } from './delete-records.ts'
-import { updateFeatures } from './features.ts'
+import { updateFeatures, apiVersions } from './admin/features.ts'
 import { fetch } from './fetch.ts'
-import { consumerGroupDescribe, deleteGroups, describeGroups, listGroups } from './group-admin.ts'
+import {
+  consumerGroupDescribe,
+  deleteGroups,
+  describeGroups,
+  listGroups,
+} from './admin/group-admin.ts'
 import { offsetCommit, offsetDelete, offsetFetch } from './group-offsets.ts'
-import { listOffsets } from './list-offsets.ts'
-import { alterReplicaLogDirs, describeLogDirs } from './log-dirs.ts'
-import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
+import { listOffsets, offsetForLeaderEpoch, deleteRecords } from './partition-offsets.ts'
+import { alterReplicaLogDirs, describeLogDirs } from './admin/log-dirs.ts'
 import { produce } from './produce.ts'
-import { initProducerId } from './producer-ids.ts'
-import { describeQuorum } from './quorum.ts'
+import { describeQuorum, addRaftVoter, removeRaftVoter } from './admin/quorum.ts'
 import {
   alterPartitionReassignments,
   listPartitionReassignments,
   unregisterBroker,
-} from './reassignments.ts'
-import { saslAuthenticate, saslHandshake } from './sasl.ts'
+} from './admin/reassignments.ts'
 import { type KafkaApi } from './plan.ts'
 import {
   describeProducers,
   describeTransactions,
   listTransactions,
   writeTxnMarkers,
-} from './transaction-admin.ts'
-import { addOffsetsToTxn, addPartitionsToTxn, endTxn, txnOffsetCommit } from './transactions.ts'
-import { alterUserScramCredentials, describeUserScramCredentials } from './users.ts'
-import { addRaftVoter, removeRaftVoter } from './voter-changes.ts'
-import { createPartitions, createTopics, deleteTopics, electLeaders } from './topics.ts'
+} from './admin/transaction-admin.ts'
+import {
+  addOffsetsToTxn,
+  addPartitionsToTxn,
+  endTxn,
+  txnOffsetCommit,
+  initProducerId,
+} from './transactions.ts'
+import {
+  alterUserScramCredentials,
+  describeUserScramCredentials,
+  saslAuthenticate,
+  saslHandshake,
+} from './admin/users.ts'
+import { createPartitions, createTopics, deleteTopics, electLeaders } from './admin/topics.ts'
 import { featureKafkaApis } from '../../../../features/kafka.ts'
 
 /** The APIs of controller listeners, for admin clients with `bootstrap.controllers` (KIP-919). */

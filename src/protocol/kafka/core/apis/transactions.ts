@@ -1,6 +1,6 @@
 /**
- * The APIs of transactional producers: AddPartitionsToTxn, AddOffsetsToTxn, EndTxn and TxnOffsetCommit. Up to EndTxn
- * v4, a producer keeps its epoch across transactions (KIP-890).
+ * InitProducerId, and the APIs of transactional producers: AddPartitionsToTxn, AddOffsetsToTxn, EndTxn and
+ * TxnOffsetCommit. Up to EndTxn v4, a producer keeps its epoch across transactions (KIP-890).
  */
 import { epoch, offset } from '../../../../base/id.ts'
 import {
@@ -8,18 +8,24 @@ import {
   type CommitOffsetsResponse,
 } from '../../../core/api/group-offsets.ts'
 import { type TopicWithPartitions } from '../../../core/api/transactions.ts'
-import { type ErrorCode, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
+import {
+  type ErrorCode,
+  type ItemError,
+  type Outcome,
+  isRetriable,
+} from '../../../core/api/error-code.ts'
 import {
   addOffsetsToTxnApi,
   addPartitionsToTxnApi,
   endTxnApi,
   txnOffsetCommitApi,
+  initProducerIdApi,
 } from '../schemas/transactions.ts'
 import { mapPartitions, rejectMissingPartition, withPartitions } from './partition-mapping.ts'
 import { coordinatorErrorNumber, producerErrorOf } from './coordinator-error.ts'
 import { errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './plan.ts'
 
-/** The first version of these APIs whose clients understand PRODUCER_FENCED. */
+/** The first version of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn whose clients understand PRODUCER_FENCED. */
 const fencedFrom = 2
 
 /** The first version in which each transaction bumps the producer epoch. */
@@ -27,6 +33,9 @@ const endTxnRaisesEpochFrom = 5
 
 /** KafkaJS sends at most this version of each of these APIs, and does not retry their coordinator errors. */
 const kafkaJsVersion = 1
+
+/** The first version of InitProducerId whose clients understand PRODUCER_FENCED. */
+const initFencedFrom = 4
 
 function retriesOf(version: number): { readonly followsCoordinator?: true } {
   return version <= kafkaJsVersion ? { followsCoordinator: true } : {}
@@ -202,3 +211,30 @@ function commitErrorNumber(code: ErrorCode | undefined, version: number): number
       return coordinatorErrorNumber(code)
   }
 }
+
+/** InitProducerId, for idempotent and transactional producers. */
+export const initProducerId = kafkaApi(initProducerIdApi, {
+  needs: ['init-producer-id'],
+  versions: '0-5',
+  plan: ({ transactionalId, transactionTimeoutMs, producerId, producerEpoch }, { version }) => {
+    if ((producerId === -1) !== (producerEpoch === -1))
+      return { response: { errorCode: errorNumber('INVALID_REQUEST'), producerEpoch: -1 } }
+    const current = producerId < 0 || producerEpoch < 0 ? undefined : { producerId, producerEpoch }
+    return {
+      operation: 'init-producer-id',
+      request: {
+        ...(current && { current }),
+        ...(transactionalId !== null && { transactionalId, transactionTimeoutMs }),
+      },
+      next: (outcome) => {
+        if (outcome.ok) return { response: { errorCode: 0, ...outcome.value } }
+        const coordinatorError = producerErrorOf(outcome, version >= initFencedFrom)
+        // Without a transactional ID there is no coordinator to rediscover, so the error must make the client retry
+        // this broker.
+        const isLoading = transactionalId === null && isRetriable(outcome.code)
+        const errorCode = isLoading ? errorNumber('COORDINATOR_LOAD_IN_PROGRESS') : coordinatorError
+        return { response: { errorCode, producerEpoch: -1 } }
+      },
+    }
+  },
+})

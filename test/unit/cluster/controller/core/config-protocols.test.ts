@@ -9,8 +9,8 @@ import {
   isList,
   toController,
   typeOf,
-} from '../../../../../src/protocol/kafka/core/apis/config-names.ts'
-import { createTopics } from '../../../../../src/protocol/kafka/core/apis/topics.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/config-names.ts'
+import { createTopics } from '../../../../../src/protocol/kafka/core/apis/admin/topics.ts'
 import { ControllerHarness } from '../../../../golden/controller/controller-harness.ts'
 import { runPlan } from '../../../protocol/kafka/core/run-plan.ts'
 

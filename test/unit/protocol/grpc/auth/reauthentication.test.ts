@@ -8,8 +8,8 @@ import { scramMechanisms } from '../../../../../src/protocol/core/security/scram
 import {
   type ClientAuthenticator,
   ScramAuthenticator,
+  nodeAuthenticator,
 } from '../../../../../src/protocol/grpc/auth/client-authenticator.ts'
-import { nodeAuthenticator } from '../../../../../src/protocol/grpc/auth/node-authenticator.ts'
 import { systemPasswords } from '../../../../../src/host/system/security/system-passwords.ts'
 import { newCredential } from '../../../../../src/client/admin/security-admin.ts'
 import { NodeAuthenticator } from '../../../../../src/node/security/node-authenticator.ts'

@@ -1,6 +1,6 @@
 /** Slab reuse for outgoing frames. */
 import { expect, test } from 'vitest'
-import { FramePool } from '../../../../../src/protocol/grpc/fast-path/frame-pool.ts'
+import { FramePool } from '../../../../../src/protocol/grpc/fast-path/message-writer.ts'
 
 const mib = 1024 * 1024
 

@@ -14,7 +14,7 @@ import {
 } from '../../../../../src/protocol/grpc/codec/protobuf-writer.ts'
 import { mappings } from '../../../../../src/protocol/grpc/mapping/table.ts'
 import { type Mapping } from '../../../../../src/protocol/grpc/mapping/mapping.ts'
-import { messageCodec } from '../../../../../src/protocol/grpc/mapping/message-codec.ts'
+import { messageCodec } from '../../../../../src/protocol/grpc/mapping/shape-codec.ts'
 import { definitionsOf } from '../../../../../src/protocol/grpc/proto.ts'
 import { arbitraries, hello } from '../arbitraries.ts'
 import { runsPerApi } from '../../../../tuning/run-count.ts'

@@ -1,7 +1,7 @@
 /** Messages are loaded one at a time, with the same result as loading their whole file. */
 import type { MessageTypeDefinition } from '@grpc/proto-loader'
 import { expect, test } from 'vitest'
-import { messageCodec } from '../../../../../src/protocol/grpc/mapping/message-codec.ts'
+import { messageCodec } from '../../../../../src/protocol/grpc/mapping/shape-codec.ts'
 import { wireTypesOf } from '../../../../../src/protocol/grpc/mapping/wire-types.ts'
 import { codecOf, pathOf, serviceFiles } from '../../../../../src/protocol/grpc/proto.ts'
 

@@ -20,7 +20,7 @@ import {
 import { partitionOfKey } from '../../../../../src/client/core/murmur2.ts'
 import { type Endpoint } from '../../../../../src/protocol/core/api/endpoint.ts'
 import { SocketListeners } from '../../../../../src/protocol/listener/listeners.ts'
-import { messageCodec } from '../../../../../src/protocol/grpc/mapping/message-codec.ts'
+import { messageCodec } from '../../../../../src/protocol/grpc/mapping/shape-codec.ts'
 import type * as wire from '../../../../../src/protocol/grpc/messages.ts'
 import type { Written } from '../../../../../src/protocol/grpc/messages.ts'
 import { type Authenticator } from '../../../../../src/ports/security/authenticator.ts'

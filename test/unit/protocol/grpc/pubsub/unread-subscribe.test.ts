@@ -15,7 +15,7 @@ import {
   withCompressedRecords,
 } from '../../../../../src/protocol/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../../src/protocol/core/record/batch-writer.ts'
-import { messageCodec } from '../../../../../src/protocol/grpc/mapping/message-codec.ts'
+import { messageCodec } from '../../../../../src/protocol/grpc/mapping/shape-codec.ts'
 import { cluster, serve, topic } from '../fixture.ts'
 
 const mib = 1024 * 1024

@@ -23,7 +23,7 @@ import { type Outcome } from '../../../../../src/protocol/core/api/error-code.ts
 import { helloFrame, requestFrame } from '../../../../../src/protocol/grpc/codec/frame.ts'
 import type * as wire from '../../../../../src/protocol/grpc/messages.ts'
 import type { Written } from '../../../../../src/protocol/grpc/messages.ts'
-import { messageCodec } from '../../../../../src/protocol/grpc/mapping/message-codec.ts'
+import { messageCodec } from '../../../../../src/protocol/grpc/mapping/shape-codec.ts'
 import { guardFrames } from '../../../../../src/protocol/grpc/server/frame-guard.ts'
 import { MemoryPool } from '../../../../../src/protocol/listener/memory-pool.ts'
 import { mappings } from '../../../../../src/protocol/grpc/mapping/table.ts'

@@ -4,7 +4,7 @@ import { type ConfigResource } from '../../../../../src/protocol/core/api/cluste
 import {
   alterClientQuotas,
   describeClientQuotas,
-} from '../../../../../src/protocol/kafka/core/apis/client-quotas.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/client-quotas.ts'
 import { runPlan } from './run-plan.ts'
 
 const all = 2

@@ -6,13 +6,13 @@ import {
   describeTopicConfig,
 } from '../../../../../src/config/effective-config.ts'
 import { checkConfig } from '../../../../../src/cluster/controller/core/config/check.ts'
-import { createdConfigs } from '../../../../../src/protocol/kafka/core/apis/created-configs.ts'
+import { createdConfigs } from '../../../../../src/protocol/kafka/core/apis/admin/topics.ts'
 import { fromKafka } from '../../../../../src/config/kafka-names.ts'
 import {
   describeConfigs,
   incrementalAlterConfigs,
   listConfigResources,
-} from '../../../../../src/protocol/kafka/core/apis/configs.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/configs.ts'
 import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import { type TopicNames } from '../../../../../src/protocol/core/api/topic-names.ts'
 import { settingsWith } from '../../../../golden/controller/controller-harness.ts'

@@ -6,14 +6,14 @@ import { metadata } from '../../../../../src/protocol/kafka/core/apis/cluster.ts
 import {
   alterConfigs,
   incrementalAlterConfigs,
-} from '../../../../../src/protocol/kafka/core/apis/configs.ts'
-import { updateFeatures } from '../../../../../src/protocol/kafka/core/apis/features.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/configs.ts'
+import { updateFeatures } from '../../../../../src/protocol/kafka/core/apis/admin/features.ts'
 import { type KafkaApi, noTopicId } from '../../../../../src/protocol/kafka/core/apis/plan.ts'
 import {
   createPartitions,
   createTopics,
   deleteTopics,
-} from '../../../../../src/protocol/kafka/core/apis/topics.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/topics.ts'
 import { addPartitionsToTxn } from '../../../../../src/protocol/kafka/core/apis/transactions.ts'
 import { errorNumbers } from '../../../../../src/protocol/kafka/core/error-numbers.ts'
 import { runPlan } from './run-plan.ts'

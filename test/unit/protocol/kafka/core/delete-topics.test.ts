@@ -9,7 +9,7 @@ import { withoutThrottled } from '../../../../../src/cluster/access/core/mutatio
 import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import { AclIndex } from '../../../../../src/protocol/core/security/acl-index.ts'
 import { noTopicId } from '../../../../../src/protocol/kafka/core/apis/plan.ts'
-import { deleteTopics } from '../../../../../src/protocol/kafka/core/apis/topics.ts'
+import { deleteTopics } from '../../../../../src/protocol/kafka/core/apis/admin/topics.ts'
 import { runPlan } from './run-plan.ts'
 import { apis } from '../../../../../src/protocol/core/api/apis.ts'
 

@@ -1,8 +1,10 @@
 /** Tests UpdateFeatures as `kafka-features.sh upgrade --release-version` sends it. */
 import { expect, test } from 'vitest'
 import { metadataVersionMax } from '../../../../../src/protocol/core/api/features.ts'
-import { fromKafkaLevel } from '../../../../../src/protocol/kafka/core/apis/feature-levels.ts'
-import { updateFeatures } from '../../../../../src/protocol/kafka/core/apis/features.ts'
+import {
+  updateFeatures,
+  fromKafkaLevel,
+} from '../../../../../src/protocol/kafka/core/apis/admin/features.ts'
 import { runPlan } from './run-plan.ts'
 
 const done = { ok: true, value: { changedCount: 0 } } as const

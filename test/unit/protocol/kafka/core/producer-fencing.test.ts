@@ -10,9 +10,8 @@ import { transactionCodec } from '../../../../../src/log/coordinators/core/trans
 import { type TransactionRecord } from '../../../../../src/log/coordinators/core/transaction/transaction.ts'
 import { TransactionStateMachine } from '../../../../../src/log/coordinators/core/transaction/transaction-state-machine.ts'
 import { type Decision } from '../../../../../src/log/state-machine/core/state-machine.ts'
-import { initProducerId } from '../../../../../src/protocol/kafka/core/apis/producer-ids.ts'
 import { type KafkaApi } from '../../../../../src/protocol/kafka/core/apis/plan.ts'
-import { endTxn } from '../../../../../src/protocol/kafka/core/apis/transactions.ts'
+import { endTxn, initProducerId } from '../../../../../src/protocol/kafka/core/apis/transactions.ts'
 import { errorNumbers } from '../../../../../src/protocol/kafka/core/error-numbers.ts'
 import { runPlan } from './run-plan.ts'
 

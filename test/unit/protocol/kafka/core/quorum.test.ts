@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest'
 import { type Outcome, reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import { type KafkaApi, type Step } from '../../../../../src/protocol/kafka/core/apis/plan.ts'
-import { describeQuorum } from '../../../../../src/protocol/kafka/core/apis/quorum.ts'
 import {
+  describeQuorum,
   addRaftVoter,
   removeRaftVoter,
-} from '../../../../../src/protocol/kafka/core/apis/voter-changes.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/quorum.ts'
 import { runPlan } from './run-plan.ts'
 
 test('DescribeQuorum returns the voters, the observers and the voters’ endpoints', () => {

@@ -4,7 +4,7 @@ import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import {
   alterPartitionReassignments,
   listPartitionReassignments,
-} from '../../../../../src/protocol/kafka/core/apis/reassignments.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/reassignments.ts'
 import { runPlan } from './run-plan.ts'
 
 test('null replicas cancel a reassignment, and each partition has its own result', () => {

@@ -5,8 +5,8 @@ import {
   createAcls,
   deleteAcls,
   describeAcls,
-} from '../../../../../src/protocol/kafka/core/apis/acls.ts'
-import { alterUserScramCredentials } from '../../../../../src/protocol/kafka/core/apis/users.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/acls.ts'
+import { alterUserScramCredentials } from '../../../../../src/protocol/kafka/core/apis/admin/users.ts'
 import { runPlan } from './run-plan.ts'
 
 const acl = {

@@ -6,7 +6,7 @@ import {
   describeProducers,
   describeTransactions,
   listTransactions,
-} from '../../../../../src/protocol/kafka/core/apis/transaction-admin.ts'
+} from '../../../../../src/protocol/kafka/core/apis/admin/transaction-admin.ts'
 import { runPlan } from './run-plan.ts'
 
 const topic = topicId('BBBBBBBBBBBBBBBBBBBBBB')

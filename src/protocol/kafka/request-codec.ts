@@ -1,12 +1,17 @@
-/** Decodes the frame of a Kafka request. The reader counts the items of each list before it builds them, and stops at the limit. */
+/**
+ * Decodes the frame of a Kafka request, and encodes that of its response. The reader counts the items of each list
+ * before it builds them, and stops at the limit.
+ */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { ItemCounter, itemCountMaxOf, TooManyItemsError } from '../core/api/request-limits.ts'
 import { errorFields } from './core/apis/plan.ts'
 import { codecOf } from './core/codecs.ts'
-import { readRequestHeader, type RequestHeader } from './core/header.ts'
+import { readRequestHeader, type RequestHeader, writeResponseHeader } from './core/header.ts'
 import { WireReader } from './core/reader.ts'
 import { hasVersion } from './core/schema.ts'
 import { isFlexibleRequest, type ServedApi, type ServedApis } from './served-apis.ts'
+import { setInt32 } from '../../base/big-endian.ts'
+import { WireWriter } from './core/writer.ts'
 
 interface RequestKind {
   readonly header: RequestHeader
@@ -65,4 +70,20 @@ function tooLarge(kind: RequestKind, message: string): InvalidRequest {
     return { type: 'invalid', reason }
   const response = errorFields({ code: 'INVALID_REQUEST', message })
   return { type: 'invalid', reason, error: { ...kind, response } }
+}
+
+/** Returns the consecutive parts of the frame, with its length prefix. Large record batches are separate parts. */
+export function encodeResponse(
+  api: ServedApi,
+  correlationId: number,
+  body: object,
+): readonly Uint8Array[] {
+  const writer = new WireWriter()
+  writer.int32(0) // Placeholder for the length, which is set below.
+  writeResponseHeader(writer, correlationId, api.hasTagsInHeader)
+  codecOf(api.schema, api.schema.response, api.version).write(writer, body)
+  const parts = writer.finish()
+  const [first] = parts
+  if (first !== undefined) setInt32(first, 0, writer.length - 4)
+  return parts
 }

@@ -2,27 +2,26 @@
  * CreateTopics, DeleteTopics, CreatePartitions and ElectLeaders. Any broker accepts them and forwards them to the
  * controller.
  */
-import { nodeId, type NodeId, topicId as toTopicId } from '../../../../base/id.ts'
+import { nodeId, type NodeId, topicId as toTopicId } from '../../../../../base/id.ts'
 import {
   type CreateTopicsResponse,
   type DescribeConfigsResponse,
   type NewTopic,
-} from '../../../core/api/cluster-admin.ts'
-import { type ItemError, type Outcome } from '../../../core/api/error-code.ts'
-import { validateRequestSize } from '../../../core/api/partition-limits.ts'
-import { type TopicNames } from '../../../core/api/topic-names.ts'
-import { type Read, type Written } from '../schema.ts'
+  type ConfigEntry,
+} from '../../../../core/api/cluster-admin.ts'
+import { type ItemError, type Outcome } from '../../../../core/api/error-code.ts'
+import { validateRequestSize } from '../../../../core/api/partition-limits.ts'
+import { type TopicNames } from '../../../../core/api/topic-names.ts'
+import { type Read, type Written } from '../../schema.ts'
 import {
   createPartitionsApi,
   createTopicsApi,
   deleteTopicsApi,
   electLeadersApi,
-} from '../schemas/topics.ts'
-import { mapDistinctItems } from './item-mapping.ts'
-import { unknownTopic } from './partition-mapping.ts'
-import { toController } from './config-names.ts'
-import { createdConfigs } from './created-configs.ts'
-import { groupByTopic } from './group-by-topic.ts'
+} from '../../schemas/topics.ts'
+import { mapDistinctItems } from '../item-mapping.ts'
+import { unknownTopic, groupByTopic } from '../partition-mapping.ts'
+import { toController, isShown, kafkaEntries } from './config-names.ts'
 import {
   adminTimeout,
   errorFields,
@@ -31,7 +30,16 @@ import {
   noTopicId,
   toPartitionIndex,
   type Step,
-} from './plan.ts'
+} from '../plan.ts'
+import { ownEntry } from '../../../../../base/own-entry.ts'
+import { minInsyncReplicas } from '../../../../../config/effective-config.ts'
+import { flushCountKey } from '../../../../../config/kafka-names.ts'
+import {
+  ignoredTopicSettings,
+  topicSettingKeys,
+  topicSettings,
+} from '../../../../../config/settings/topic-settings.ts'
+import { byName, entryFields } from './configs.ts'
 
 type RequestedTopic = Read<typeof createTopicsApi.request>['topics'][number]
 
@@ -303,3 +311,52 @@ export const electLeaders = kafkaApi(electLeadersApi, {
     }
   },
 })
+
+type CreatedTopic = CreateTopicsResponse['topics'][number]
+type ConfigFields = Pick<
+  Written<typeof createTopicsApi.response>['topics'][number],
+  'configs' | 'topicConfigErrorCode'
+>
+
+/**
+ * Builds the topic configs in a CreateTopics response (KIP-525). The responding broker's metadata may not have the new
+ * topics yet, so the configs are derived from the request and from the broker's own settings.
+ *
+ * Returns the config fields of a created topic. `brokerConfigs` is an error if the client may not describe this
+ * broker's settings.
+ */
+export function createdConfigs(
+  { name, configs: overrides }: NewTopic,
+  { replicationFactor = 1 }: CreatedTopic,
+  brokerConfigs: Outcome<DescribeConfigsResponse>,
+): ConfigFields {
+  const found = brokerConfigs.ok ? brokerConfigs.value.resources[0] : undefined
+  if (found === undefined || found.error !== undefined)
+    return { configs: null, topicConfigErrorCode: errorNumber('TOPIC_AUTHORIZATION_FAILED') }
+  const effective = new Map(found.entries.map((entry) => [entry.key, entry]))
+  const entries = topicSettingKeys.flatMap((key) => {
+    const nodeEntry = effective.get(topicSettings[key])
+    if (nodeEntry === undefined) return []
+    const value = (key === 'flush' ? overrides[flushCountKey]?.trim() : undefined) ?? overrides[key]
+    const { isReadOnly, doc } = nodeEntry
+    const given =
+      value === undefined
+        ? { value: nodeEntry.value, source: nodeEntry.source }
+        : { value, source: 'topic' as const }
+    const entry: ConfigEntry = { key, isReadOnly, doc, ...given }
+    if (key !== 'min.insync.replicas' || entry.value !== '-1') return entry
+    const count = minInsyncReplicas(
+      { configs: new Map() },
+      { name, replicaCount: replicationFactor },
+    )
+    return { ...entry, value: String(count) }
+  })
+  const others = Object.entries(overrides).flatMap(([key, value]) => {
+    const setting = ownEntry(ignoredTopicSettings, key)
+    return setting === undefined
+      ? []
+      : { key, value, source: 'topic' as const, isReadOnly: false, doc: setting.doc }
+  })
+  const configs = kafkaEntries('topic', [...entries, ...others]).filter(isShown)
+  return { configs: configs.map((entry) => entryFields('topic', entry)).toSorted(byName) }
+}

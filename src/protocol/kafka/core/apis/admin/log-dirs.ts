@@ -1,8 +1,8 @@
 /** DescribeLogDirs and AlterReplicaLogDirs, which apply to the directories of the receiving broker. */
-import { alterReplicaLogDirsApi, describeLogDirsApi } from '../schemas/topics.ts'
-import { mapItems } from './item-mapping.ts'
-import { groupByTopic } from './group-by-topic.ts'
-import { errorNumber, kafkaApi, toPartitionIndex } from './plan.ts'
+import { alterReplicaLogDirsApi, describeLogDirsApi } from '../../schemas/topics.ts'
+import { mapItems } from '../item-mapping.ts'
+import { groupByTopic } from '../partition-mapping.ts'
+import { errorNumber, kafkaApi, toPartitionIndex } from '../plan.ts'
 
 export const describeLogDirs = kafkaApi(describeLogDirsApi, {
   needs: ['describe-log-dirs'],

@@ -2,20 +2,20 @@
  * The APIs behind `kafka-transactions.sh`. It sends ListTransactions to every broker, DescribeTransactions to a
  * coordinator, DescribeProducers to partition replicas and WriteTxnMarkers to partition leaders.
  */
-import { fitsKafkaString } from '../../../core/api/request-limits.ts'
-import { type TransactionState, transactionStates } from '../../../core/api/transactions.ts'
-import { type Read } from '../schema.ts'
+import { fitsKafkaString } from '../../../../core/api/request-limits.ts'
+import { type TransactionState, transactionStates } from '../../../../core/api/transactions.ts'
+import { type Read } from '../../schema.ts'
 import {
   describeProducersApi,
   describeTransactionsApi,
   listTransactionsApi,
   writeTxnMarkersApi,
-} from '../schemas/transactions.ts'
-import { mapPartitions } from './partition-mapping.ts'
-import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { rejectPattern } from './patterns.ts'
-import { errorFields, errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './plan.ts'
-import { validateTopicName } from '../../../core/api/topic-name.ts'
+} from '../../schemas/transactions.ts'
+import { mapPartitions } from '../partition-mapping.ts'
+import { coordinatorErrorNumber, coordinatorErrorOf } from '../coordinator-error.ts'
+import { rejectPattern } from '../patterns.ts'
+import { errorFields, errorNumber, kafkaApi, noTopicId, toPartitionIndex } from '../plan.ts'
+import { validateTopicName } from '../../../../core/api/topic-name.ts'
 
 /** Converts a state to Kafka's spelling: `prepare-commit` becomes `PrepareCommit`. */
 function nameOf(state: TransactionState): string {

@@ -1,17 +1,17 @@
 /** Kafka's DescribeAcls, CreateAcls and DeleteAcls APIs. */
-import { type ItemError } from '../../../core/api/error-code.ts'
-import { type Acl, type AclFilter } from '../../../core/security/acl.ts'
+import { type ItemError } from '../../../../core/api/error-code.ts'
+import { type Acl, type AclFilter } from '../../../../core/security/acl.ts'
 import {
   operationNumbers,
   patternTypeNumbers,
   permissionNumbers,
   resourceTypeNumbers,
   nameOfCode,
-} from '../../../core/security/wire-codes.ts'
-import { type Read } from '../schema.ts'
-import { createAclsApi, deleteAclsApi, describeAclsApi } from '../schemas/security.ts'
-import { mapItems } from './item-mapping.ts'
-import { errorFields, kafkaApi } from './plan.ts'
+} from '../../../../core/security/wire-codes.ts'
+import { type Read } from '../../schema.ts'
+import { createAclsApi, deleteAclsApi, describeAclsApi } from '../../schemas/security.ts'
+import { mapItems } from '../item-mapping.ts'
+import { errorFields, kafkaApi } from '../plan.ts'
 
 type FilterFields = Read<typeof describeAclsApi.request>
 type Creation = Read<typeof createAclsApi.request>['creations'][number]

@@ -7,15 +7,15 @@ import {
   type Outcome,
   reject,
   type Rejection,
-} from '../../../core/api/error-code.ts'
+} from '../../../../core/api/error-code.ts'
 import {
   type ConfigResource,
   type DescribeConfigsResponse,
-} from '../../../core/api/cluster-admin.ts'
-import { type Read, type Written } from '../schema.ts'
-import { alterClientQuotasApi, describeClientQuotasApi } from '../schemas/configs.ts'
-import { mapDistinctItems } from './item-mapping.ts'
-import { errorFields, kafkaApi } from './plan.ts'
+} from '../../../../core/api/cluster-admin.ts'
+import { type Read, type Written } from '../../schema.ts'
+import { alterClientQuotasApi, describeClientQuotasApi } from '../../schemas/configs.ts'
+import { mapDistinctItems } from '../item-mapping.ts'
+import { errorFields, kafkaApi } from '../plan.ts'
 
 type Entity = Read<typeof alterClientQuotasApi.request>['entries'][number]['entity']
 type Filter = Read<typeof describeClientQuotasApi.request>

@@ -1,28 +1,27 @@
 /** Kafka's DescribeConfigs, AlterConfigs, IncrementalAlterConfigs and ListConfigResources APIs. */
-import { type ItemError, type Outcome } from '../../../core/api/error-code.ts'
+import { type ItemError, type Outcome } from '../../../../core/api/error-code.ts'
 import {
   type AlterConfigsRequest,
   type AlterConfigsResponse,
   type ConfigEntry,
   type ConfigResource,
   type DescribeConfigsResponse,
-} from '../../../core/api/cluster-admin.ts'
-import { validateTopicName } from '../../../core/api/topic-name.ts'
-import { fromKafka } from '../../../../config/kafka-names.ts'
-import { editList } from '../../../../config/list-edit.ts'
-import { type Written } from '../schema.ts'
+} from '../../../../core/api/cluster-admin.ts'
+import { validateTopicName } from '../../../../core/api/topic-name.ts'
+import { fromKafka } from '../../../../../config/kafka-names.ts'
+import { editList } from '../../../../../config/list-edit.ts'
+import { type Written } from '../../schema.ts'
 import {
   alterConfigsApi,
   describeConfigsApi,
   incrementalAlterConfigsApi,
   listConfigResourcesApi,
-} from '../schemas/configs.ts'
-import { hidden } from '../../../../config/value.ts'
-import { mapDistinctItems, mapItems } from './item-mapping.ts'
-import { isList, isShown, toController, toKafka, typeOf } from './config-names.ts'
-import { kafkaEntries } from './described-configs.ts'
-import { errorFields, errorNumber, kafkaApi, type Step } from './plan.ts'
-import { protectionKey } from '../../../../config/deletion-protection.ts'
+} from '../../schemas/configs.ts'
+import { hidden } from '../../../../../config/value.ts'
+import { mapDistinctItems, mapItems } from '../item-mapping.ts'
+import { isList, isShown, toController, toKafka, typeOf, kafkaEntries } from './config-names.ts'
+import { errorFields, errorNumber, kafkaApi, type Step } from '../plan.ts'
+import { protectionKey } from '../../../../../config/deletion-protection.ts'
 
 interface NamedResource {
   readonly resourceType: number

@@ -2,12 +2,15 @@
  * AlterPartitionReassignments and ListPartitionReassignments (KIP-455), which `kafka-reassign-partitions.sh` uses, and
  * UnregisterBroker, which `kafka-cluster.sh` uses.
  */
-import { nodeId, type PartitionIndex } from '../../../../base/id.ts'
-import { alterPartitionReassignmentsApi, listPartitionReassignmentsApi } from '../schemas/topics.ts'
-import { unregisterBrokerApi } from '../schemas/cluster.ts'
-import { mapItems } from './item-mapping.ts'
-import { groupByTopic } from './group-by-topic.ts'
-import { adminTimeout, errorFields, kafkaApi, toPartitionIndex } from './plan.ts'
+import { nodeId, type PartitionIndex } from '../../../../../base/id.ts'
+import {
+  alterPartitionReassignmentsApi,
+  listPartitionReassignmentsApi,
+} from '../../schemas/topics.ts'
+import { unregisterBrokerApi } from '../../schemas/cluster.ts'
+import { mapItems } from '../item-mapping.ts'
+import { groupByTopic } from '../partition-mapping.ts'
+import { adminTimeout, errorFields, kafkaApi, toPartitionIndex } from '../plan.ts'
 
 export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsApi, {
   needs: ['alter-reassignments'],

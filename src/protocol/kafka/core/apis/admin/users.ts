@@ -1,16 +1,18 @@
 /**
  * DescribeUserScramCredentials and AlterUserScramCredentials, which `kafka-configs.sh --entity-type users` uses to
- * manage SCRAM users.
+ * manage SCRAM users. The plans of the two SASL requests are only fallbacks.
  */
-import { type ItemError } from '../../../core/api/error-code.ts'
-import { type AlterUsersRequest } from '../../../core/api/security.ts'
-import { mechanismNumbers, nameOfCode } from '../../../core/security/wire-codes.ts'
-import { credentialOf } from '../../../core/security/scram.ts'
+import { type ItemError } from '../../../../core/api/error-code.ts'
+import { type AlterUsersRequest } from '../../../../core/api/security.ts'
+import { mechanismNumbers, nameOfCode } from '../../../../core/security/wire-codes.ts'
+import { credentialOf } from '../../../../core/security/scram.ts'
 import {
   alterUserScramCredentialsApi,
   describeUserScramCredentialsApi,
-} from '../schemas/security.ts'
-import { errorFields, kafkaApi } from './plan.ts'
+  saslAuthenticateApi,
+  saslHandshakeApi,
+} from '../../schemas/security.ts'
+import { errorFields, kafkaApi, errorNumber } from '../plan.ts'
 
 export const describeUserScramCredentials = kafkaApi(describeUserScramCredentialsApi, {
   needs: ['describe-users'],
@@ -72,4 +74,27 @@ export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, 
       }),
     }
   },
+})
+
+export const saslHandshake = kafkaApi(saslHandshakeApi, {
+  needs: [],
+  plan: () => ({ response: { errorCode: errorNumber('ILLEGAL_SASL_STATE'), mechanisms: [] } }),
+})
+
+/**
+ * Fallbacks for SaslHandshake and SaslAuthenticate, which always return ILLEGAL_SASL_STATE. On a SASL listener the
+ * connection handles these requests itself (`protocol/kafka/kafka-authenticator.ts`). These plans run only on other
+ * listeners, or after the client has authenticated.
+ */
+export const saslAuthenticate = kafkaApi(saslAuthenticateApi, {
+  needs: [],
+  plan: () => ({
+    response: {
+      ...errorFields({
+        code: 'ILLEGAL_SASL_STATE',
+        message: 'this connection does not use SASL, or is already authenticated',
+      }),
+      authBytes: new Uint8Array(0),
+    },
+  }),
 })
