@@ -69,7 +69,7 @@ test('the leader stops and names each older node, however long it has waited', (
     type: 'stop',
     message: expect.stringMatching(
       /^Nodes 3, 4 run an older release\. The cluster is at metadata\.version 5,.* Stop all nodes.* 0\.5\.0 .*sluice features upgrade$/,
-    ),
+    ) as unknown,
   })
 })
 
@@ -79,7 +79,7 @@ test.each([
 ])('a running %s that states no level is older', (_, voters, observers, id) => {
   expect(decide(voters, observers, Infinity)).toEqual({
     type: 'stop',
-    message: expect.stringContaining(`Node ${id} runs an older release`),
+    message: expect.stringContaining(`Node ${id} runs an older release`) as unknown,
   })
 })
 
@@ -87,7 +87,7 @@ test('a follower outwaits a leader of this release, and then names the leader', 
   expect(decideAsFollower(5, nodeId(2), silenceMsMax + 5000).type).toBe('wait')
   expect(decideAsFollower(5, nodeId(2), leaderWaitMsMax)).toEqual({
     type: 'stop',
-    message: expect.stringContaining('Node 2 runs an older release'),
+    message: expect.stringContaining('Node 2 runs an older release') as unknown,
   })
 })
 
@@ -106,7 +106,7 @@ test('an older broker that was unreachable during the raise is neither unfenced 
     code: 'UNSUPPORTED_VERSION',
     message: expect.stringMatching(
       /^Broker 2 runs an older release: .* supports 5 at most\. Start/,
-    ),
+    ) as unknown,
   })
   expect(harness.image().brokers.get(nodeId(2))?.isFenced).toBe(true)
 })
