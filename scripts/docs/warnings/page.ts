@@ -24,10 +24,10 @@ const introduction = `Sluice does not warn instead of preventing a loss or a wro
 
 const originLabels: readonly (readonly [RegExp, string])[] = [
   [/^manual$/, 'Manual'],
-  [/^src\/(?:app\/(?:cli|operations)|engine\/restore)\//, 'CLI'],
-  [/^src\/app\/web\//, 'HTTP API'],
-  [/^src\/(?:app|core)\/config\//, 'Configuration'],
-  [/^src\/(?:engine\/(?:client|streams)|app\/(?:sdk|postgres|testkit))\//, 'SDK'],
+  [/^src\/(?:app|features\/[^/]+)\/(?:cli|operations|admin|restore)\b/, 'CLI'],
+  [/^src\/(?:app|features\/[^/]+)\/web\b/, 'HTTP API'],
+  [/^src\/(?:config|app\/config|features\/[^/]+\/settings)\b/, 'Configuration'],
+  [/^src\/(?:app\/|features\/[^/]+\/)?(?:client|sdk|testkit)\b/, 'SDK'],
   [/^src\//, 'Nodes'],
 ]
 
