@@ -217,7 +217,7 @@ function selectionOf(
 export function checkedIds(topic: string, ids: readonly string[]): readonly string[] {
   const malformed = ids.find((id) => !/^\d+[-@]\d+$/.test(id) && !isJobId(id))
   if (malformed === undefined) return [...new Set(ids)]
-  const message = `'${malformed}' is not a record ID such as 2-1517 or 0@17. To list the IDs: sluice dlq list ${topic}, or sluice scheduled list ${topic}`
+  const message = `'${malformed}' is not a record ID such as 2-1517 or 0@17. To list the IDs of dead letters: sluice dlq list ${topic}\nTo list those of scheduled records: sluice scheduled list ${topic}`
   throw new CommandError('USAGE', message)
 }
 
