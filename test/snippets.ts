@@ -3,6 +3,7 @@
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { entries } from '../scripts/entry/entries.js'
 import { present } from '../src/base/assert.ts'
 
 const root = new URL('..', import.meta.url).pathname
@@ -60,7 +61,8 @@ export async function importSnippet<T>(page: string, file: string): Promise<T> {
 }
 
 function withSources(program: string): string {
-  return program.replaceAll(/from 'sluice(?:\/(\w+))?'/g, (_, entry = 'sdk') => {
-    return `from '../../src/app/${String(entry)}/index.ts'`
+  return program.replaceAll(/from 'sluice(\/\w+)?'/g, (_, path = '') => {
+    const entry = entries.find(({ name }) => name === `.${String(path)}`)
+    return `from '../../src/${present(entry, `the entry point sluice${String(path)}`).source}.ts'`
   })
 }

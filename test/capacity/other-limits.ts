@@ -18,11 +18,11 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'features/schemas/broker/schema-registry.ts#passedOnCountMax',
     'features/schemas/broker/schema-registry.ts#queuedCountMax',
   ],
-  // `unit/edge/listener/connection-quotas.test.ts` uses and releases each of these ten times.
+  // `unit/protocol/listener/connection-quotas.test.ts` uses and releases each of these ten times.
   connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
-  // `unit/engine/broker/pending-deletions.test.ts` fills and drains this.
+  // `unit/log/broker/pending-deletions.test.ts` fills and drains this.
   deletions: ['log/broker/pending-deletions.ts#nameCountMax'],
-  // `unit/core/coordinator/share/evicted-backoffs.test.ts` fills and drains this.
+  // `unit/features/queues/core/coordinator/evicted-backoffs.test.ts` fills and drains this.
   backoffs: ['features/queues/core/coordinator/evicted-backoffs.ts#backoffRangesMax'],
   // It only pauses the delivery of a partition until its delayed records are due.
   delays: ['features/queues/core/partition/share-partition.ts#unlockedRangeCountMax'],

@@ -12,8 +12,8 @@ import { openKafkaSource } from '../processes/kafka-source.ts'
 import { fastResolveFlag } from '../tuning/node-flags.ts'
 import { sample } from '../sample.ts'
 
-const entry = (name: string): string =>
-  new URL(`../../src/app/${name}/index.ts`, import.meta.url).href
+const entry = (directory: string): string =>
+  new URL(`../../src/${directory}/index.ts`, import.meta.url).href
 const tempDir = mkdtempSync(join(tmpdir(), 'sluice-awaited-'))
 const source = await openKafkaSource('copied')
 let running: TestCluster
@@ -163,8 +163,8 @@ test.concurrent.each(sample(Object.entries(programs), 2))('%s', async (call, lin
   const file = join(tempDir, `${name}.mts`)
   writeFileSync(
     file,
-    `import { Client } from '${entry('sdk')}'
-    import { serde, StreamsApp, StreamsBuilder, topic } from '${entry('streams')}'
+    `import { Client } from '${entry('app/sdk')}'
+    import { serde, StreamsApp, StreamsBuilder, topic } from '${entry('features/streams/sdk')}'
     const bootstrap = '${running.bootstrap}'
     const client = new Client({ bootstrap, connectTimeoutMs: 60_000 })
     ${lines.replaceAll('NAME', name)}

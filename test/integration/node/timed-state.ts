@@ -25,7 +25,7 @@ export const timedSettings = {
 }
 
 interface TimedState {
-  /** The files of `src/engine` that read the time for it. */
+  /** The files of `src` that read the time for it. */
   readonly sources: readonly string[]
   readonly config?: Readonly<Record<string, string>>
   /** `name` is an existing topic. Returns a function that reports whether the state has yet to expire or fire. */

@@ -16,6 +16,11 @@ import {
 } from '../../../src/protocol/core/api/request-limits.ts'
 import { itemLimitsOf } from '../../../src/config/memory-plan.ts'
 import { embeddedItemCountMax } from '../../../src/log/coordinators/core/group/classic/embedded-items.ts'
+import {
+  columnCountMax,
+  nestingDepthMax,
+  valueCountMax,
+} from '../../../src/features/schemas/core/rows/cells.ts'
 import * as tableLimits from '../../../src/features/tables/core/rows/limits.ts'
 import { headerCountMax } from '../../../src/protocol/core/record/batch-reader.ts'
 import { inflatedBytesMax } from '../../../src/protocol/core/record/compression.ts'
@@ -46,11 +51,11 @@ test.each([
   ['Batches for one partition', batchCountMax],
   ['Headers of a record', headerCountMax],
   ['decoded by its schema only if', decodedValueCountMax],
-  ['Columns of a table', tableLimits.columnCountMax],
-  ['Nesting of columns', tableLimits.nestingDepthMax],
+  ['Columns of a table', columnCountMax],
+  ['Nesting of columns', nestingDepthMax],
   ['Record that becomes a row', tableLimits.recordBytesMax / mib],
   ['Value that is decoded to columns', tableLimits.decodedBytesMax / mib],
-  ['Values in a row', tableLimits.valueCountMax],
+  ['Values in a row', valueCountMax],
   ['That is', itemLimitsOf(256 * mib).requestCountMax],
   ['A record with more than', shownBytesMax / mib],
 ])('the first number after "%s" is %d', (label, value) => {

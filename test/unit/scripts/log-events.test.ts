@@ -26,6 +26,6 @@ test.each<[string, LogEvents, string, string[]]>([
     ['the advice for disk-full'],
   ],
 ])('%s', (_, catalog, source, expected) => {
-  const problems = catalogProblems(catalog, new Map([['src/engine/disk.ts', source]]))
+  const problems = catalogProblems(catalog, new Map([['src/log/disk.ts', source]]))
   expect(problems).toEqual(expected.map((text) => expect.stringContaining(text) as unknown))
 })

@@ -101,7 +101,11 @@ describe('from another realm', () => {
 test('code that handles an application’s values does not test built-in types with instanceof', () => {
   const cwd = new URL('../../../../src/', import.meta.url).pathname
   const files = globSync(
-    '{app/sdk,features/schemas/host,client,features/streams/client,features/streams/core/topology}/**/*.ts',
+    [
+      '{app/sdk,client}/**/*.ts',
+      'features/*/{client,sdk}/**/*.ts',
+      'features/{schemas/host,streams/core}/**/*.ts',
+    ],
     { cwd },
   )
   const pattern = /instanceof (Date|Uint8Array|ArrayBuffer|Array|Map|Set|RegExp|Promise)\b/
