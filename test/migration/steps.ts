@@ -1,7 +1,9 @@
 /** What can happen between the last day of an old release and the first day of this one. See `README.md`. */
-import { globSync, readFileSync, statSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { expect } from 'vitest'
 import { present } from '../../src/base/assert.ts'
+import { metadataVersionMin } from '../../src/cluster/metadata/core/features.ts'
+import { encodeRecord } from '../../src/cluster/metadata/core/record-codec.ts'
 import { until } from '../chaos/until.ts'
 import { type Build, thisBuild } from '../rolling/releases.ts'
 import { type OldCluster } from './old-cluster.ts'
@@ -72,11 +74,11 @@ export const crashes = {
       voters.filter((id) => id !== leader),
       'SIGSTOP',
     )
-    const before = countLevelRecords(cluster, leader)
     await until('the leader has written the level', limitMs, async () =>
-      Promise.resolve(countLevelRecords(cluster, leader) > before || undefined),
+      Promise.resolve(hasLevelRecord(cluster, leader) || undefined),
     )
     await cluster.kill(voters)
+    expect(voters.filter((id) => hasLevelRecord(cluster, id))).toEqual([leader])
     expect(cluster.logOf(leader)).not.toContain('metadata-version-raised')
   },
 
@@ -118,11 +120,15 @@ async function namedByExit(cluster: OldCluster, ids: readonly number[]): Promise
   return (message.exec(log)?.[1] ?? '').split(', ').map(Number)
 }
 
-function countLevelRecords(cluster: OldCluster, id: number): number {
-  return globSync(`${cluster.metadataDirOf(id)}/journal/*`)
-    .filter((path) => statSync(path).isFile())
-    .reduce(
-      (sum, path) => sum + readFileSync(path, 'latin1').split('metadata.version').length - 1,
-      0,
-    )
+/** Whether the node has written the record that raises the level, committed or not. */
+function hasLevelRecord(cluster: OldCluster, id: number): boolean {
+  const record = {
+    type: 'feature-level',
+    name: 'metadata.version',
+    level: metadataVersionMin,
+  } as const
+  const bytes = Buffer.from(encodeRecord(record))
+  return globSync(`${cluster.metadataDirOf(id)}/journal/*.journal`).some((path) =>
+    readFileSync(path).includes(bytes),
+  )
 }
