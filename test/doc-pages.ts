@@ -29,7 +29,7 @@ export const programPages = [
   'docs/recipes/zod-registry.md',
 ]
 
-/** Each block is a Vitest file, run by `integration/app/testkit/doc-examples.test.ts`. */
+/** Each block is a Vitest file, run by `integration/testkit/doc-examples.test.ts`. */
 export const vitestPages = [
   'docs/guides/skipped-time.md',
   'docs/guides/stream-processing.md',
