@@ -76,7 +76,7 @@ export const checks: readonly Check[] = [
     commands: ({ seed }) =>
       shuffled(Object.keys(scenarios), seed).map((name) => `npm run interop -- kubernetes ${name}`),
   },
-  { name: 'interop', minutes: 12, commands: interopCommands },
+  { name: 'interop', minutes: 10, commands: interopCommands },
   {
     name: 'applications',
     minutes: 3,
@@ -130,7 +130,7 @@ export const checks: readonly Check[] = [
   { name: 'mutants', minutes: 2, commands: mutantCommands },
   {
     name: 'fresh-seeds',
-    minutes: 6,
+    minutes: 5,
     // Every scenario gets an equal share. The simulator chooses and prints the seeds, and the last may take a minute.
     commands: ({ minutes }) => [`npm run sim -- --fresh --minutes ${atLeastOne(minutes - 1)}`],
   },
