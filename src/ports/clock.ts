@@ -8,7 +8,7 @@ export interface Timer {
   readonly cancel: () => void
 }
 
-/** The engine's only source of time and timers. */
+/** The only source of time and timers for portable code. */
 export interface Clock {
   /** Monotonic milliseconds since an arbitrary origin. May be fractional. */
   readonly nowMs: () => number

@@ -1,4 +1,4 @@
-/** Bundles every port that the engine uses, so that the wiring can pass them as one object. */
+/** Bundles every port that a node uses, so that the wiring can pass them as one object. */
 import { type Settings } from '../config/settings.ts'
 import { type OpenAudit } from './security/audit.ts'
 import { type Cipher } from './security/cipher.ts'

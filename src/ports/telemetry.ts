@@ -1,5 +1,5 @@
 /**
- * The port through which the engine reports to operators: structured log events, and counters and gauges that a scrape
+ * The port through which a node reports to operators: structured log events, and counters and gauges that a scrape
  * reads as plain numbers. Neither is emitted per record.
  */
 import type { MetricName } from './metric-catalog.ts'
@@ -7,7 +7,7 @@ import type { MetricName } from './metric-catalog.ts'
 /** Severity of a log line. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
-/** Receives the engine's structured log. `fields` hold IDs and numbers, never payloads or secrets. */
+/** Receives a node's structured log. `fields` hold IDs and numbers, never payloads or secrets. */
 export interface Telemetry {
   readonly log: (level: LogLevel, event: string, fields?: Readonly<Record<string, unknown>>) => void
 }

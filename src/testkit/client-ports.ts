@@ -1,5 +1,5 @@
 /**
- * The engine ports of a test cluster's client. Client code runs outside the simulator, and cluster time advances while
+ * The ports of a test cluster's client. Client code runs outside the simulator, and cluster time advances while
  * the client waits for a timer, a request or its disk.
  */
 import { systemPasswords } from '../host/system/security/system-passwords.ts'

@@ -24,7 +24,7 @@ export class RealPorts {
     return byBroker.map(([, port]) => `127.0.0.1:${port}`).join(',')
   }
 
-  /** The engine ports of a node's next incarnation, with the public listener on a real socket. */
+  /** The ports of a node's next incarnation, with the public listener on a real socket. */
   portsFor(
     { planned, settings: nodeSettings }: ClusterNode,
     process: SimProcess,

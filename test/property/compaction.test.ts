@@ -100,7 +100,7 @@ function finish<T>(steps: Generator<undefined, T>): T {
   }
 }
 
-/** Runs one compaction pass over uncompressed batches, as the engine does. */
+/** Runs one compaction pass over uncompressed batches, as the cleaner does. */
 function compact(
   all: readonly Uint8Array[],
   ends: BatchEnds,

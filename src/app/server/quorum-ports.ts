@@ -1,4 +1,4 @@
-/** The engine ports with which a node that has not started yet sends requests to controllers. */
+/** The ports with which a node that has not started yet sends requests to controllers. */
 import { type Settings } from '../../config/settings.ts'
 import { nodeAuthenticator } from '../../protocol/grpc/auth/client-authenticator.ts'
 import { GrpcTransport } from '../../protocol/grpc/client/transport.ts'

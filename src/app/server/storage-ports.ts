@@ -1,4 +1,4 @@
-/** The engine ports for offline tools that format or read log directories. */
+/** The ports for offline tools that format or read log directories. */
 import { levelStores } from '../../host/leveldb/level-stores.ts'
 import { useNativeCrc32c } from '../../host/system/native-crc32c.ts'
 import { systemClock } from '../../host/system/system-clock.ts'

@@ -1,4 +1,4 @@
-/** Starts a `Node` on the real host, with the system implementations of the engine ports. Logs go to stderr. */
+/** Starts a `Node` on the real host, with the system implementations of the ports. Logs go to stderr. */
 import { destination, type DestinationStream } from 'pino'
 import { nodeId } from '../../base/id.ts'
 import { explainOpenListeners } from '../../config/security-policy.ts'

@@ -1,4 +1,4 @@
-/** Creates the engine ports of a real node. Only this file and `features/host.ts` select their implementations. */
+/** Creates the ports of a real node. Only this file and `features/host.ts` select their implementations. */
 import { settings, type Settings } from '../../config/settings.ts'
 import { nativeCompressor } from '../../host/compression/codecs.ts'
 import { limitedCompressor } from '../../host/compression/limited-compressor.ts'

@@ -1,4 +1,4 @@
-/** Implements the `Telemetry` port, which writes the engine's log as JSON lines with pino. */
+/** Implements the `Telemetry` port, which writes a node's log as JSON lines with pino. */
 import { pino, type DestinationStream } from 'pino'
 import { type LogLevel, type Telemetry } from '../../ports/telemetry.ts'
 

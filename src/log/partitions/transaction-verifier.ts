@@ -3,7 +3,7 @@
  * (KIP-890). Otherwise no marker would ever end the transaction in that partition. Later writes of the same producer
  * queue behind it, and other producers are unaffected.
  *
- * A pipelined marker grants that permission in advance, until it is committed (`pipeline-grants.ts`).
+ * A pipelined marker grants that permission in advance, until it is committed (`PipelineGrants`).
  *
  * ACLs authorize a transactional ID, but a client can put any producer ID in its batches. With authorization enabled,
  * records therefore join an open transaction only after the coordinator has confirmed that their producer ID belongs to

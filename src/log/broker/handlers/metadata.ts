@@ -35,7 +35,7 @@ import { forward } from './forward.ts'
 /** How long to wait for created topics to appear in this broker's image. */
 const propagationMsMax = 2000
 
-/** Responds immediately unless a topic is unknown, which may be created (`auto-create.ts`) or may be new (`catch-up.ts`). */
+/** Responds immediately unless a topic is unknown, which may be created or may be new (`catch-up.ts`). */
 export async function metadata(
   deps: HandlerDeps,
   request: MetadataRequest,

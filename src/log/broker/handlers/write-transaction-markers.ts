@@ -1,7 +1,7 @@
 /**
  * Handles WriteTxnMarkers: appends the markers and responds once they are committed. For `__consumer_offsets`, the
  * group coordinator ends the transaction. Transaction coordinators retry until they succeed, so a marker without a
- * matching transaction has no effect. Aborts by operators go through `abort-by-operator.ts`.
+ * matching transaction has no effect. Aborts by operators go through `admin/hanging-transactions.ts`.
  */
 import { present } from '../../../base/assert.ts'
 import { type PartitionIndex, type Offset } from '../../../base/id.ts'

@@ -11,7 +11,7 @@ import { clientIdPattern } from '../../../cluster/access/core/client-usage.ts'
 import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
 import { anonymous, type RequestContext } from '../../../protocol/core/api/request-context.ts'
 
-/** Estimates of the heap for one entry, with its tracking in the engine but without its strings. */
+/** Estimates of the heap for one entry, with its tracking in the coordinator but without its strings. */
 export const entryBytes = {
   group: 1536,
   member: 2048,

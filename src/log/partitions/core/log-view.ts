@@ -1,5 +1,5 @@
 /**
- * The synchronous, read-only view of a log on which replication decisions are based. The engine's `PartitionLog`
+ * The synchronous, read-only view of a log on which replication decisions are based. `PartitionLog`
  * implements it, and tests use a plain object.
  */
 import { type Epoch, type Offset } from '../../../base/id.ts'

@@ -1,6 +1,6 @@
 /**
  * The replication state machine of one partition on one broker: leader, follower or idle, according to the committed
- * metadata. The engine feeds it images, fetch results and failures. It decides whether the broker may append, how far
+ * metadata. The broker feeds it images, fetch results and failures. It decides whether the broker may append, how far
  * clients may read, and which error a misdirected request gets. It lives as long as the log is open.
  *
  * Invariants:

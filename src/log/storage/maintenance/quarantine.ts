@@ -1,7 +1,7 @@
 /**
  * Takes a corrupt range of a log out of service when a reader or the scrubber finds it. A quarantine row is synced
  * before the caller continues, and only then is memory updated. The bytes stay on disk, and the offsets remain part of
- * the log. After a restart the range is served only if it verifies (`recovery/lift-quarantine.ts`).
+ * the log. After a restart the range is served only if it verifies (`recovery/recovery.ts`).
  */
 import { type CorruptRange, type LogState, logName } from '../log/log-state.ts'
 import { extentRow, type Extent, quarantineRow } from '../table/extent.ts'

@@ -22,7 +22,7 @@ const trapped: readonly (readonly [object: string, names: readonly string[]])[] 
   ['', ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask', 'fetch']],
 ]
 
-/** What a simulation needs from the program that runs it. It is injected because `sim/` cannot import Node.js APIs. */
+/** What a simulation needs from the program that runs it. It is injected because portable code cannot import Node.js APIs. */
 export interface SimHost {
   /** Runs work in a new macrotask (`setImmediate`). */
   readonly immediate: (work: () => void) => void

@@ -108,7 +108,7 @@ export interface TopicImage {
   readonly id: TopicId
   readonly name: string
   readonly partitions: readonly PartitionRegistration[]
-  /** The replication factor to grow to as hosts join (`controller/topics/target-factor.ts`). */
+  /** The replication factor to grow to as hosts join (`cluster/controller/core/topics/add-replicas.ts`). */
   readonly targetFactor?: number
 }
 

@@ -1,4 +1,4 @@
-/** A fixture for testing replication decisions without the engine: one partition on a log that has only offsets. */
+/** A fixture for testing replication decisions without I/O: one partition on a log that has only offsets. */
 import {
   brokerEpoch,
   directoryId,

@@ -1,5 +1,5 @@
 /**
- * A model of three replicas of one partition and a minimal controller, without the engine. Every step is a method call,
+ * A model of three replicas of one partition and a minimal controller, without I/O. Every step is a method call,
  * so golden scripts and property tests can order them freely. Each record is a unique number, which exposes lost or
  * replaced records.
  */
