@@ -268,3 +268,17 @@ test.each(
     'shell-line.ts',
   ])
 })
+
+test('a program that imports only the testkit has the types of the features’ members', () => {
+  const project = join(tempDir, 'project')
+  const program = `import { TestCluster } from 'sluice/testkit'
+    await using cluster = await TestCluster.start()
+    await using client = cluster.client()
+    await client.jobs<string>('mails')
+    await client.admin.mirrors.list()`
+  writeFileSync(join(project, 'only-testkit.mts'), program)
+  const tsc = join(root, 'node_modules/typescript/bin/tsc')
+  const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')]
+  const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'esnext', ...types]
+  expect(run(project, process.execPath, [tsc, ...flags, 'only-testkit.mts'])).toBe('')
+})
