@@ -5,7 +5,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { entries } from '../scripts/entry/entries.js'
 import { present } from '../src/base/assert.ts'
-import { entries } from '../scripts/entry/entries.js'
 
 const root = new URL('..', import.meta.url).pathname
 
