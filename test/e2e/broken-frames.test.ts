@@ -1,5 +1,4 @@
 /** Runs a sample of the fuzzing campaign of `npm run broken-frames`. */
-// @module-tag release
 import { expect, test } from 'vitest'
 import { sendBrokenFrames } from '../broken-frames/campaign.ts'
 

@@ -2,7 +2,6 @@
  * Corrupts the files of a log directory while its node is down. The node starts and serves the intact data. Reads of
  * corrupt data fail with an error that names the partition, and no consumer gets the records of another topic.
  */
-// @module-tag release
 import {
   closeSync,
   cpSync,
@@ -93,50 +92,60 @@ test('truncated or swapped records are reported as corrupt, and never served for
   expect((await cli(['consume', 'cut', '--from', '400'])).stdout).toBe('after\n')
 })
 
-test('a corrupt journal header leaves a single-replica partition leaderless, and the CLI shows how to recover', async () => {
-  await cli(['topic', 'create', 'held', '--partitions', '1'])
-  for (const line of ['first', 'second', 'third', 'fourth'])
-    await cli(['produce', 'held'], `${line}\n`)
-  await running.cluster.kill(1)
-  const journals = join(nodeDirOf(running.dir, 1), 'data', 'journal')
-  const corrupted = readdirSync(journals).filter((name) => {
-    const bytes = readFileSync(join(journals, name))
-    const at = bytes.indexOf('third')
-    if (at < 0) return false
-    bytes.write('lost', at - (at % 4096))
-    writeFileSync(join(journals, name), bytes)
-    return true
-  })
-  expect(corrupted).toHaveLength(1)
-  await running.cluster.start(1)
-  const waiting = await cli(['consume', 'held', '--timeout', '8s'])
-  expect(waiting.stderr).toContain(
-    'held-0 has no leader, so its records are missing from the output: sluice topic describe held',
-  )
-  const described = await cli(['topic', 'describe', 'held'])
-  const [, recovery = ''] = /most complete one: sluice (.*)$/m.exec(described.stderr) ?? []
-  expect(recovery).toBe('elect unclean --topic held')
-  expect((await cli([...recovery.split(' '), '--yes'])).status).toBe(0)
-  expect((await cli(['produce', 'held'], 'fifth\n')).status).toBe(0)
-  expect((await cli(['consume', 'held'])).stdout).toBe('first\nsecond\nfifth\n')
-})
+test(
+  'a corrupt journal header leaves a single-replica partition leaderless, and the CLI shows how to recover',
+  { tags: 'release' },
+  async () => {
+    await cli(['topic', 'create', 'held', '--partitions', '1'])
+    for (const line of ['first', 'second', 'third', 'fourth'])
+      await cli(['produce', 'held'], `${line}\n`)
+    await running.cluster.kill(1)
+    const journals = join(nodeDirOf(running.dir, 1), 'data', 'journal')
+    const corrupted = readdirSync(journals).filter((name) => {
+      const bytes = readFileSync(join(journals, name))
+      const at = bytes.indexOf('third')
+      if (at < 0) return false
+      bytes.write('lost', at - (at % 4096))
+      writeFileSync(join(journals, name), bytes)
+      return true
+    })
+    expect(corrupted).toHaveLength(1)
+    await running.cluster.start(1)
+    const waiting = await cli(['consume', 'held', '--timeout', '8s'])
+    expect(waiting.stderr).toContain(
+      'held-0 has no leader, so its records are missing from the output: sluice topic describe held',
+    )
+    const described = await cli(['topic', 'describe', 'held'])
+    const [, recovery = ''] = /most complete one: sluice (.*)$/m.exec(described.stderr) ?? []
+    expect(recovery).toBe('elect unclean --topic held')
+    expect((await cli([...recovery.split(' '), '--yes'])).status).toBe(0)
+    expect((await cli(['produce', 'held'], 'fifth\n')).status).toBe(0)
+    expect((await cli(['consume', 'held'])).stdout).toBe('first\nsecond\nfifth\n')
+  },
+)
 
-test('log verify detects lost rows in the segment table, even if the remaining rows are consistent', async () => {
-  await running.cluster.kill(1)
-  const data = join(nodeDirOf(running.dir, 1), 'data')
-  const copy = join(running.dir, 'damaged-copy')
-  cpSync(data, copy, { recursive: true })
-  const before = await sluice(['log', 'verify', copy])
-  expect(before.stdout + before.stderr).not.toContain('rows are missing')
-  const table = join(copy, 'table')
-  const logs = readdirSync(table).filter((name) => name.endsWith('.log'))
-  for (const name of logs) {
-    const bytes = readFileSync(join(table, name))
-    bytes.write('QQQQ', Math.floor(bytes.length / 2))
-    writeFileSync(join(table, name), bytes)
-  }
-  const after = await sluice(['log', 'verify', copy])
-  expect(after.status).toBe(1)
-  expect(after.stdout + after.stderr).toContain(`${table}: rows are missing, and maybe whole logs`)
-  await running.cluster.start(1)
-})
+test(
+  'log verify detects lost rows in the segment table, even if the remaining rows are consistent',
+  { tags: 'release' },
+  async () => {
+    await running.cluster.kill(1)
+    const data = join(nodeDirOf(running.dir, 1), 'data')
+    const copy = join(running.dir, 'damaged-copy')
+    cpSync(data, copy, { recursive: true })
+    const before = await sluice(['log', 'verify', copy])
+    expect(before.stdout + before.stderr).not.toContain('rows are missing')
+    const table = join(copy, 'table')
+    const logs = readdirSync(table).filter((name) => name.endsWith('.log'))
+    for (const name of logs) {
+      const bytes = readFileSync(join(table, name))
+      bytes.write('QQQQ', Math.floor(bytes.length / 2))
+      writeFileSync(join(table, name), bytes)
+    }
+    const after = await sluice(['log', 'verify', copy])
+    expect(after.status).toBe(1)
+    expect(after.stdout + after.stderr).toContain(
+      `${table}: rows are missing, and maybe whole logs`,
+    )
+    await running.cluster.start(1)
+  },
+)

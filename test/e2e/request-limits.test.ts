@@ -2,7 +2,6 @@
  * A node with a 256 MB heap serves the largest requests that it admits, and rejects oversized requests in each
  * protocol. `/livez` keeps responding.
  */
-// @module-tag release
 import { once } from 'node:events'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -26,19 +25,27 @@ afterAll(async () => {
   await node[Symbol.asyncDispose]()
 })
 
-test('requests just under the item limit are served, also from two connections at once', async () => {
-  const { countMax, build } = grpcCase('list-offsets', ['partitions'])
-  const send = build(countMax)
-  const outcomes = await Promise.all([send(node), send(node)])
-  expect(outcomes).toContain('ok')
-  for (const outcome of outcomes) expect(outcome).toMatch(/^(ok|THROTTLED)/)
-  expect(await sendHttp(node, 'GET /livez')).toMatch(/^200/)
-})
+test(
+  'requests just under the item limit are served, also from two connections at once',
+  { tags: 'release' },
+  async () => {
+    const { countMax, build } = grpcCase('list-offsets', ['partitions'])
+    const send = build(countMax)
+    const outcomes = await Promise.all([send(node), send(node)])
+    expect(outcomes).toContain('ok')
+    for (const outcome of outcomes) expect(outcome).toMatch(/^(ok|THROTTLED)/)
+    expect(await sendHttp(node, 'GET /livez')).toMatch(/^200/)
+  },
+)
 
-test('a large request that is forwarded to the controller is not throttled by its own items', async () => {
-  const send = grpcCase('list-reassignments', ['partitions']).build(20_000)
-  await expect.poll(async () => send(node), { timeout: 30_000 }).toBe('ok')
-})
+test(
+  'a large request that is forwarded to the controller is not throttled by its own items',
+  { tags: 'release' },
+  async () => {
+    const send = grpcCase('list-reassignments', ['partitions']).build(20_000)
+    await expect.poll(async () => send(node), { timeout: 30_000 }).toBe('ok')
+  },
+)
 
 test('oversized requests get a clear error, and a huge record is truncated', async () => {
   const { port, http } = node

@@ -90,7 +90,7 @@ describe.skipIf(!isEnabled)(
           `TESTS=${number}`,
           ...(subtests === '' ? [] : [`SUBTESTS=${subtests}`]),
           `TEST_CONSUMER_GROUP_PROTOCOL=${protocol}`,
-          'TEST_KAFKA_VERSION=4.3.0',
+          'TEST_KAFKA_VERSION=4.4.0',
         ],
       ]
       // -L skips tests that start their own brokers. The runner reads test.conf from its working directory.

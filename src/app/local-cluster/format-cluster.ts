@@ -22,7 +22,7 @@ export interface FormatClusterOptions {
   readonly nodes: readonly PlannedNode[]
   /** Settings for every node, each as `key=value`. */
   readonly set: readonly string[]
-  /** Leaves out the default warehouse, whose setting older releases reject. */
+  /** Leaves out the default warehouse, for a caller that manages the nodes' directories and stores itself. */
   readonly withoutWarehouse?: true
 }
 

@@ -1,6 +1,6 @@
 /**
  * Builds the metadata tree of a running cluster from admin requests. It has the same paths as the tree of a metadata
- * image (`cluster/metadata/core/describe`), plus the quorum.
+ * image (`cluster/metadata/core/describe.ts`), plus the quorum.
  */
 import { isAuthorizationError } from '../../client/cluster/permissions.ts'
 import { type ConfigEntry } from '../../protocol/core/api/cluster-admin.ts'

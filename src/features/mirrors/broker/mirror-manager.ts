@@ -25,7 +25,7 @@ import {
   rejectUnmatchable,
 } from '../core/names.ts'
 import { summarizeNames } from '../../../base/counted.ts'
-import { rejectInvalidOauthOptions } from '../../../cluster/metadata/core/mirror-oauth-options.ts'
+import { rejectInvalidOauthOptions } from '../core/oauth-options.ts'
 import { rejectMisplacedReference } from '../core/secret-references.ts'
 import { abortedTransactionsOf, mirrorStatus, type SourceEnds } from '../core/status.ts'
 import { TransportFault } from '../../../ports/fault.ts'

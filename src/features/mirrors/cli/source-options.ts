@@ -13,7 +13,7 @@ import {
 import { readProperties, overrideWarnings, propertiesWarnings } from '../../../config/properties.ts'
 import { unquoted } from '../../../config/value.ts'
 import { parseSecretReference } from '../../../protocol/core/security/secret-reference.ts'
-import { rejectInvalidOauthOptions } from '../../../cluster/metadata/core/mirror-oauth-options.ts'
+import { rejectInvalidOauthOptions } from '../core/oauth-options.ts'
 import {
   isIssuerTruststoreOption,
   readJaasOptions,

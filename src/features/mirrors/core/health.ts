@@ -2,7 +2,7 @@
 import { partitionIndex } from '../../../base/id.ts'
 import { type DutyHealth } from '../../../protocol/core/api/health.ts'
 import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
-import { missingTopicsOf } from '../../../cluster/metadata/core/image/mirror-reports.ts'
+import { missingTopicsOf } from './stored-reports.ts'
 import { mirrorStateAt } from '../../../cluster/metadata/core/image/mirrors.ts'
 import { dutyReport, type Symptom } from '../../../cluster/health/core/duty-report.ts'
 

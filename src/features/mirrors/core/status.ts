@@ -20,10 +20,7 @@ import { type NodeConfigContext, topicConfig } from '../../../config/effective-c
 import { isCompacted } from '../../../config/settings/topic-settings.ts'
 import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
 import { mirrorStateAt, topicsOfMirror } from '../../../cluster/metadata/core/image/mirrors.ts'
-import {
-  missingTopicsOf,
-  promotionReportOf,
-} from '../../../cluster/metadata/core/image/mirror-reports.ts'
+import { missingTopicsOf, promotionReportOf } from './stored-reports.ts'
 import {
   type MirroredTopicRecord,
   type MirrorRecord,

@@ -104,7 +104,7 @@ async function planDeadLetterChange(
   })
   const choice = { ...selection, snapshot }
   const flags = { reason, 'exact-reason': exactReason, all, 'all-groups': allGroups }
-  const command = commandLine(`queue ${verb}`, [name, ...(choice.ids ?? [])], flags)
+  const command = commandLine(`dlq ${verb}`, [name, ...(choice.ids ?? [])], flags)
   if (count === 0 && id?.includes('-') === true) {
     const run = async (): Promise<undefined> => {
       if (await scheduled[verb === 'retry' ? 'deliverNow' : 'cancel'](id, { topic: name }))
@@ -119,7 +119,7 @@ async function planDeadLetterChange(
         verb === 'retry'
           ? `Delivers the record ${id} now.`
           : `Cancels the delivery of record ${id}.`,
-      command,
+      command: commandLine(verb === 'retry' ? 'scheduled deliver' : 'scheduled cancel', [name, id]),
       run,
     }
   }

@@ -8,7 +8,7 @@ import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 
 /**
- * Whether a native write creates its own `WriteWrap`. Older versions of Node expect the caller to pass one, so this stays
+ * Whether a native write creates its own `WriteWrap`. That is private to Node and may change, so this stays
  * false until a write by Node itself has returned one.
  */
 let createsRequests = false

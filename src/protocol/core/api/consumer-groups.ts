@@ -208,7 +208,7 @@ export const listGroups = defineOperation({
     states: nonEmptyList(groupState),
     /** Lists only groups of these types. Absent: any type. */
     types: nonEmptyList(groupType),
-    /** Includes share groups. Older clients cannot decode a response that contains one. */
+    /** Includes share groups, which are otherwise left out. */
     knowsShareGroups: optional(trueOrAbsent),
   }),
   response: shape({

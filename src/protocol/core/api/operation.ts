@@ -1,6 +1,8 @@
 /**
  * Defines `Operation`: everything about one request between processes except its handler. Listeners, authorization, the
  * audit log, quotas, forwarding, the SDK's routing and the gRPC mapping all read these declarations through `apis.ts`.
+ * Two rules need code that a declaration may not import: `node/listeners` limits the consumer protocol inside `join-group`
+ * and `sync-group`, and `cluster/access/core/mutations.ts` counts partition mutations against the image.
  */
 import { type Guard, type TopicIdPartition } from './guards.ts'
 import { type AuditedChange, type SuccessfulRequest } from './audited-change.ts'

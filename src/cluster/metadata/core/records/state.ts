@@ -1,6 +1,6 @@
 /**
  * Records that store the state that replay derives from the order and offsets of records in the log. In a snapshot, each
- * follows the record of its broker or partition. The log has them only where `controller/lost-metadata` raises epochs.
+ * follows the record of its broker or partition. The log has them only where `controller/core/lost-metadata` raises epochs.
  * Their type IDs are specific to Sluice.
  */
 import {

@@ -18,7 +18,7 @@ import {
   missingTopicRecords,
   promotionReportRecord,
   staleReportRecords,
-} from '../../../../cluster/metadata/core/image/mirror-reports.ts'
+} from '../stored-reports.ts'
 import { mirrorStateAt, topicsOfMirror } from '../../../../cluster/metadata/core/image/mirrors.ts'
 import {
   type MirroredTopicRecord,

@@ -13,7 +13,7 @@ import {
 import { topicResource } from '../../../../config/effective-config.ts'
 import { isTopicSettingKey } from '../../../../config/settings/topic-settings.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
-import { limitedReport } from '../../../../cluster/metadata/core/image/mirror-reports.ts'
+import { limitedReport } from '../stored-reports.ts'
 import { type MirroredTopicRecord } from '../../../../cluster/metadata/core/records/mirror.ts'
 import { type Acl, aclKey, matchesResource } from '../../../../protocol/core/security/acl.ts'
 import { type ClusterView, type Draft } from '../../../../cluster/controller/core/decision.ts'

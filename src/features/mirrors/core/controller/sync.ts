@@ -7,10 +7,7 @@ import {
   type SyncMirrorResponse,
 } from '../api/mirrors.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
-import {
-  type MissingTopic,
-  missingTopicRecords,
-} from '../../../../cluster/metadata/core/image/mirror-reports.ts'
+import { type MissingTopic, missingTopicRecords } from '../stored-reports.ts'
 import { topicsOfMirror } from '../../../../cluster/metadata/core/image/mirrors.ts'
 import {
   type MirroredTopicRecord,

@@ -184,6 +184,7 @@ export class SharePartitionManager {
       const origins = hosted && originsOf(image, hosted)
       return responseOf(item, call, {
         ...(origins && { origins }),
+        // Workers of 0.5.0 report job statuses only if this is set.
         ...(hosted && { tracksJobs: true }),
       })
     })

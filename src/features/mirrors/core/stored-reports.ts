@@ -6,10 +6,10 @@
 import {
   type MirrorDifference,
   type PromotionReport,
-} from '../../../../protocol/core/api/mirror-state.ts'
-import { type ConfigRecord } from '../records/config.ts'
-import { type MirroredTopicRecord } from '../records/mirror.ts'
-import { type MetadataImage } from './image.ts'
+} from '../../../protocol/core/api/mirror-state.ts'
+import { type ConfigRecord } from '../../../cluster/metadata/core/records/config.ts'
+import { type MirroredTopicRecord } from '../../../cluster/metadata/core/records/mirror.ts'
+import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
 
 /** A topic of the source that matches the mirror's pattern and has no mirror topic. */
 export interface MissingTopic {
