@@ -159,7 +159,11 @@ export class BrokerLifecycle {
       const nowMs = ports.clock.nowMs()
       const isDuplicate = outcome !== 'again' && isDuplicateRegistration(outcome)
       duplicateSinceMs = isDuplicate ? (duplicateSinceMs ?? nowMs) : undefined
-      if (this.#pendingReason !== undefined && nowMs - warnedAtMs >= warningIntervalMs) {
+      if (
+        !signal.aborted &&
+        this.#pendingReason !== undefined &&
+        nowMs - warnedAtMs >= warningIntervalMs
+      ) {
         ports.telemetry.log('warn', 'broker-not-registered', { reason: this.#pendingReason })
         warnedAtMs = nowMs
       }

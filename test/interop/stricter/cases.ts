@@ -71,4 +71,5 @@ export const casesByDifference: Readonly<
     pendingOffset: { java: 'no error', librdkafka: 'UNSTABLE_OFFSET_COMMIT' },
   },
   'DeleteShareGroupOffsets has': 'Kafka returns the same error once the group has had offsets.',
+  'The topic and group configs that are': rejectsNothing,
 }
