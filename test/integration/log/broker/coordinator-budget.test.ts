@@ -45,7 +45,10 @@ test('share state counts toward the budget, and a group keeps the partitions tha
     1,
     async (fixture) => {
       const topicId = await fixture.topic('t', [1])
-      await fixture.request(1, 'find-coordinator', { type: 'share group', keys: ['a'] })
+      await fixture.request(1, 'find-coordinator', { type: 'group', keys: ['a'] })
+      await fixture.sleep(1000)
+      // The first change of a share group creates the topic of the share coordinator.
+      await fixture.request(1, 'alter-share-offsets', { groupId: 'a', partitions: [] })
       await fixture.sleep(1000)
       const claim = async (groupId: string): Promise<string> => {
         const offsets = { startOffset: 0, logStartOffset: 0, partitionCount: 100, leaderEpoch: 0 }
