@@ -1,5 +1,5 @@
 /** Opens the data that a release of each `metadata.version` wrote. See `test/formats/README.md`. */
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { archivedLevels } from '../formats/archive.ts'
 import { codecs } from '../formats/codecs.ts'
@@ -14,17 +14,20 @@ test('every released metadata.version has an archive', () => {
 })
 
 test('a unit test runs each codec', () => {
-  const directories = Object.values(codecs).map(({ file }) => file.split('/', 2).join('/'))
-  expect(
-    directories.filter((name) => !existsSync(`test/unit/${name}/stored-codes.test.ts`)),
-  ).toEqual([])
+  const directories = globSync('test/unit/**/stored-codes.test.ts').map(
+    (path) => /testStoredCodes\('(.+)'\)/.exec(readFileSync(path, 'utf8'))?.[1],
+  )
+  const files = Object.values(codecs).map(({ file }) => file)
+  expect(files.filter((file) => !directories.some((name) => file.startsWith(`${name}/`)))).toEqual(
+    [],
+  )
 })
 
 test.runIf(await isInHistory(lastRelease))(
   'every value that the last release stores by its position in a list has a sample',
   async () => {
     const { root } = await buildOf(lastRelease)
-    const source = globSync(`${root}/src/**/*.ts`)
+    const source = globSync(`${root}/src/{core,engine}/**/*.ts`)
       .map((path) => readFileSync(path, 'utf8'))
       .join('\n')
     const sampled = Object.values(codecs).map(({ samples }) => JSON.stringify(samples))

@@ -5,16 +5,15 @@
 import { Ajv } from 'ajv'
 import avsc from 'avsc'
 import { type Serde, serde } from '../../../src/app/sdk/index.ts'
-import { present } from '../../../src/base/assert.ts'
 import { descriptorOf } from '../../../src/features/schemas/core/protobuf/write-descriptor.ts'
 import {
   linkedFile,
   messageIn,
   protobufLibrary,
 } from '../../../src/features/schemas/host/protobuf/protobuf-library.ts'
-import { bindingOf } from '../../../src/client/schema-binding.ts'
 import { type Row, type Suite } from '../row.ts'
 import { rowOf } from '../alternate.ts'
+import { registryBindingOf } from '../../property/schemas/registered-serde.ts'
 
 const order = {
   id: 'order-4711',
@@ -69,7 +68,7 @@ export const schemas: Suite = async ({ isQuick }) => {
     libraryOnly: (value: Order) => unknown,
   ): Row => {
     // The serializer that a producer uses once the schema ID is known.
-    const { serialize } = present(bindingOf(schemaSerde), 'its schema').bound(() => 7, [])
+    const { serialize } = registryBindingOf(schemaSerde).bound(() => 7, [])
     const measurePair = () => ({
       ours: nanosecondsOf(serialize),
       theirs: nanosecondsOf(libraryOnly),

@@ -4,6 +4,7 @@ import { present } from '../../../src/base/assert.ts'
 import { schemaIdAt } from '../../../src/protocol/core/record/schema-id.ts'
 import { schemaCacheOf } from '../../../src/features/schemas/client/schema-cache.ts'
 import { bindingOf } from '../../../src/client/schema-binding.ts'
+import { type RegistryBinding } from '../../../src/features/schemas/client/schema-serde.ts'
 
 const deadlineOf = (client: Client) => ({ atMs: client.connection().ports.clock.nowMs() + 60_000 })
 
@@ -13,7 +14,7 @@ export async function writerOf(
   serde: Serde<unknown>,
   subject: string,
 ): Promise<{ schemaId: number; write: (value: unknown) => Uint8Array }> {
-  const { codec } = present(bindingOf(serde), 'a schema serde')
+  const { codec } = registryBindingOf(serde)
   const options = { subject, registers: true, deadline: deadlineOf(client) }
   const schemaId = await schemaCacheOf(client.connection()).idOf(codec, options)
   return { schemaId, write: (value: unknown) => codec.write(value, schemaId, true) }
@@ -26,7 +27,11 @@ export async function readWith(
 ): Promise<unknown> {
   const cache = schemaCacheOf(client.connection())
   await cache.load(schemaIdAt(bytes) ?? 0, deadlineOf(client))
-  return present(bindingOf(serde), 'a schema serde')
+  return registryBindingOf(serde)
     .bound(() => 0, [cache])
     .deserialize(bytes)
+}
+
+export function registryBindingOf(serde: object): RegistryBinding<unknown> {
+  return present(bindingOf(serde), 'a schema serde') as RegistryBinding<unknown>
 }

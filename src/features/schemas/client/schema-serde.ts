@@ -45,7 +45,7 @@ interface Holders<T> {
   id: number | undefined
 }
 
-class RegistryBinding<T> implements SchemaBinding {
+export class RegistryBinding<T> implements SchemaBinding {
   readonly codec: SchemaCodec<T>
   readonly registers: boolean
   readonly serde: Serde<T>

@@ -14,6 +14,7 @@ import { planTopology } from '../../../../../../src/features/streams/core/coordi
 import { decideStreamsGroupHeartbeat } from '../../../../../../src/features/streams/core/coordinator/streams-decisions.ts'
 import { tasksIn } from '../../../../../../src/features/streams/core/coordinator/tasks.ts'
 import { CoordinatorFixture } from '../../../../log/coordinators/core/coordinator-fixture.ts'
+import { isStreamsGroup } from '../../../../../../src/features/streams/core/coordinator/streams-group.ts'
 
 const caller = { clientId: 'c', host: 'h' }
 const noTasks = { active: [], standby: [], warmup: [] }
@@ -135,7 +136,7 @@ test('Kafka Streams keeps its running tasks, although it reports offsets only fo
   }
   const targetRolesOf = (memberId: string): readonly string[] => {
     const group = fixture.groups.group('shop')
-    const target = group?.type === 'streams' ? group.targets.get(memberId) : undefined
+    const target = isStreamsGroup(group) ? group.targets.get(memberId) : undefined
     return Array.from(tasksIn(target ?? new Map()), ({ role }) => role)
   }
   joinWithOffsets('running', [])
