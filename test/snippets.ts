@@ -3,8 +3,13 @@
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { entries } from '../scripts/entry/entries.js'
 import { present } from '../src/base/assert.ts'
+
+const { entries } = (await import(
+  new URL('../scripts/entry/entries.js', import.meta.url).href
+)) as {
+  entries: readonly { name: string; source: string }[]
+}
 
 const root = new URL('..', import.meta.url).pathname
 

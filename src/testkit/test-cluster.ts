@@ -504,11 +504,7 @@ function missingReplicas(
 }
 
 /** The ID of the running broker that leads a partition, or a message that says why there is none. */
-export function leaderOf(
-  all: readonly ClusterNode[],
-  topic: string,
-  partition: number,
-): number | string {
+function leaderOf(all: readonly ClusterNode[], topic: string, partition: number): number | string {
   const partitions = partitionsOf(all, topic)
   if (partitions === undefined) return noTopic(topic)
   const found = partitions[partition]

@@ -159,11 +159,7 @@ export class BrokerLifecycle {
       const nowMs = ports.clock.nowMs()
       const isDuplicate = outcome !== 'again' && isDuplicateRegistration(outcome)
       duplicateSinceMs = isDuplicate ? (duplicateSinceMs ?? nowMs) : undefined
-      if (
-        !signal.aborted &&
-        this.#pendingReason !== undefined &&
-        nowMs - warnedAtMs >= warningIntervalMs
-      ) {
+      if (this.#pendingReason !== undefined && nowMs - warnedAtMs >= warningIntervalMs) {
         ports.telemetry.log('warn', 'broker-not-registered', { reason: this.#pendingReason })
         warnedAtMs = nowMs
       }
@@ -224,7 +220,8 @@ export class BrokerLifecycle {
       return isFinal ? { code: outcome.code, message: outcome.message } : 'again'
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
-      this.#pendingReason = cause.message
+      // A request that the shutdown has cancelled is no reason to warn.
+      this.#pendingReason = signal.aborted ? undefined : cause.message
       return 'again'
     }
   }

@@ -252,7 +252,7 @@ async function ensureBallast({ files, path, settings }: BallastDeps): Promise<vo
 }
 
 /** Deletes the ballast, and returns true if it did. Faults are ignored, because opening the directory reports them. */
-export async function releaseBallast({ files, path, telemetry }: BallastDeps): Promise<boolean> {
+async function releaseBallast({ files, path, telemetry }: BallastDeps): Promise<boolean> {
   try {
     if (!(await files.exists(`${path}/${ballastBytesName}`))) return false
     await files.remove(`${path}/${ballastBytesName}`)

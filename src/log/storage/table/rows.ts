@@ -22,7 +22,7 @@ import { batchKey, idKey, lastOffsetOf, producersKey, segmentKey, contentsKey } 
 import { type FlushMode } from '../log-policy.ts'
 import { type ProducersSnapshot } from '../log-query.ts'
 
-export const formatNumber = 1
+const formatNumber = 1
 const crcBytes = 4
 const modes: readonly FlushMode[] = ['ack', 'interval']
 const roles: readonly LogRole[] = ['current', 'future', 'leaving']

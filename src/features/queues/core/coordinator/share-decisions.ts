@@ -251,7 +251,7 @@ function describeShareGroup({ topics }: GroupsView, group: ShareGroup): GroupDet
   return { epoch, assignmentEpoch: epoch, assignor: 'simple', members }
 }
 
-export function isShareGroup(group: Group | undefined): group is ShareGroup {
+function isShareGroup(group: Group | undefined): group is ShareGroup {
   return group?.type === 'share'
 }
 

@@ -288,7 +288,7 @@ async function keyOrderConfig(
 }
 
 /** Whether the stores and repartition topics of these tasks keep their keys as they were written. */
-export function hasUnsortedKeys(tasks: readonly PlannedTask[], { cluster }: PlanDeps): boolean {
+function hasUnsortedKeys(tasks: readonly PlannedTask[], { cluster }: PlanDeps): boolean {
   return tasks
     .flatMap(({ topics, changelogs }) => [
       ...topics.filter(({ name, fullName }) => name !== fullName),

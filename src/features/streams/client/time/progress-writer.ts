@@ -69,7 +69,7 @@ export class ProgressWriter {
  * Returns the progress of a topic's sinks, given the inputs whose records reach them. A task has no
  * such input if their topics have fewer partitions than its others.
  */
-export function sinkProgress(sinks: readonly SinkTime[], inputs: readonly Progress[]): Progress {
+function sinkProgress(sinks: readonly SinkTime[], inputs: readonly Progress[]): Progress {
   if (inputs.length === 0)
     return { watermarkMs: Number.MAX_SAFE_INTEGER, throughMs: Number.MAX_SAFE_INTEGER }
   const watermarkMs = Math.min(...sinks.map((sink) => sink.stampMs()))
