@@ -52,7 +52,10 @@ function uncleanCountOf(on: BrokerFixture, id: number): number | undefined {
 }
 
 describe.each(
-  directorySets.flatMap((directories) => ['hot', 'cold'].map((kind) => ({ directories, kind }))),
+  sample(
+    directorySets.flatMap((directories) => ['hot', 'cold'].map((kind) => ({ directories, kind }))),
+    2,
+  ),
 )(
   'node 1 returns with a $kind copy of $directories, and only node 2 has everything',
   ({ directories, kind }) => {

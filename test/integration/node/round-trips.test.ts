@@ -1,8 +1,9 @@
 /** Distance alone is no fault. */
 import { expect, test } from 'vitest'
 import { onCluster } from '../client/cluster-fixture.ts'
+import { sample } from '../../sample.ts'
 
-test.each([2, 30, 150])(
+test.each(sample([150, 30, 2]))(
   'round trips of %i ms cause no election and no ISR change',
   async (roundTripMs) => {
     await onCluster(

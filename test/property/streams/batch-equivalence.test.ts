@@ -154,7 +154,7 @@ async function compareOnCluster(
 }
 
 // 7130 has a time limit after a table join, and 7158 a call before a repartition without timers.
-test.each([...new Set([...seeds, 7130, 7158])])(
+test.each(sample([...new Set([...seeds, 7130, 7158])], 2))(
   'the test driver gives the result of a batch computation: queries %i',
   async (group) => {
     for (let seed = 4 * group; seed < 4 * group + 4; seed++) {

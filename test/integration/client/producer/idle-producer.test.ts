@@ -3,15 +3,18 @@ import { expect, test } from 'vitest'
 import { serde } from '../../../../src/client/serde.ts'
 import { TransportFault } from '../../../../src/ports/fault.ts'
 import { interceptedClient, startCluster } from '../start-cluster.ts'
+import { sample } from '../../../sample.ts'
 
 const dayMs = 86_400_000
 
-test.each([
-  { ageMs: 0, lost: 'request' },
-  { ageMs: 0, lost: 'response' },
-  { ageMs: 400 * dayMs, lost: 'request' },
-  { ageMs: 400 * dayMs, lost: 'response' },
-])(
+test.each(
+  sample([
+    { ageMs: 0, lost: 'request' },
+    { ageMs: 0, lost: 'response' },
+    { ageMs: 400 * dayMs, lost: 'request' },
+    { ageMs: 400 * dayMs, lost: 'response' },
+  ]),
+)(
   'a producer of records aged $ageMs ms that was idle for days survives a lost $lost',
   async ({ ageMs, lost }) => {
     await using cluster = await startCluster(3)

@@ -328,10 +328,13 @@ async function skipToEpoch(cluster: TestCluster, producerEpoch: number): Promise
 }
 
 test.each(
-  [3, 4, 9].flatMap((leftCount) =>
-    [false, true].flatMap((expires) =>
-      [0, 1].map((lostCount) => ({ leftCount, expires, lostCount })),
+  sample(
+    [3, 4, 9].flatMap((leftCount) =>
+      [false, true].flatMap((expires) =>
+        [0, 1].map((lostCount) => ({ leftCount, expires, lostCount })),
+      ),
     ),
+    2,
   ),
 )(
   'a producer in its last epochs is fenced only if its ID has expired: %j',

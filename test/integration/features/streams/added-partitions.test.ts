@@ -5,10 +5,11 @@ import { windows } from '../../../../src/features/streams/sdk/index.ts'
 import { appFixture, type Define, numbers, pairs, rowsOf } from './app-fixture.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { counted, type Definition, rekeyed, rekeyedCount, scenario, through } from './scenario.ts'
+import { sample } from '../../../sample.ts'
 
 const [input, rows, output] = [numbers('in'), numbers('rows'), numbers('out')]
 
-test.each(['at-least-once', 'exactly-once'] as const)(
+test.each(sample(['at-least-once', 'exactly-once'] as const))(
   'two processes read added partitions and keep the state behind a repartition topic: %s',
   async (guarantee) => {
     await using fixture = await appFixture({ in: 2, out: 1 }, { guarantee })

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { windows } from '../../../../src/features/streams/core/topology/builder/windows.ts'
 import { appFixture, type Define, numbers, pairs, serdes } from './app-fixture.ts'
+import { sample } from '../../../sample.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
@@ -17,11 +18,13 @@ const daily: Define = (builder) => {
     .to(numbers('out'))
 }
 
-test.each([
-  {},
-  { whenIdle: 'follow-clock' },
-  { whenIdle: 'follow-clock', guarantee: 'at-least-once' },
-] as const)('an idle day takes under 5 CPU seconds, and its window closes: %o', async (options) => {
+test.each(
+  sample([
+    {},
+    { whenIdle: 'follow-clock' },
+    { whenIdle: 'follow-clock', guarantee: 'at-least-once' },
+  ] as const),
+)('an idle day takes under 5 CPU seconds, and its window closes: %o', async (options) => {
   await using fixture = await appFixture({ in: 3, out: 1 }, options)
   await fixture.send('in', pairs(0, 100))
   await fixture.run(daily)

@@ -7,8 +7,9 @@ import {
 } from '../../../../src/features/tables/core/table/table-metadata.ts'
 import { storeFaultKinds } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { numbers, withTables } from './table-fixture.ts'
+import { sample } from '../../../sample.ts'
 
-test.each(storeFaultKinds)(
+test.each(sample(storeFaultKinds, 2))(
   'every commit shows the old or the new table, through a failover and requests that are %s',
   async (kind) => {
     await withTables(

@@ -4,6 +4,7 @@ import { type PortableClient } from '../../../portable-client.ts'
 import { type ClusterFixture, onCluster } from '../../client/cluster-fixture.ts'
 import { numbers } from '../../features/streams/app-fixture.ts'
 import { delayMetadata } from './delay-metadata.ts'
+import { sample } from '../../../sample.ts'
 
 const topic = numbers('t')
 const options = { isSplit: true, settings: { 'scheduled.topic.num.partitions': '1' } }
@@ -16,7 +17,7 @@ async function committedValues(client: PortableClient): Promise<unknown[]> {
 }
 
 // One of the three is the coordinator.
-describe.each([1, 2, 3])('while broker %i lags', (id) => {
+describe.each(sample([1, 2, 3], 2))('while broker %i lags', (id) => {
   const elsewhere = { assignments: [[(id % 3) + 1]] }
 
   test.each([

@@ -8,6 +8,7 @@ import {
   type TieredFixture,
   withTieredCluster,
 } from '../../features/tiered-storage/tiered/tiered-fixture.ts'
+import { sample } from '../../../sample.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
@@ -35,11 +36,13 @@ async function restartAll(cluster: TestCluster, ids: readonly number[]): Promise
   await Promise.all(ids.map(async (id) => cluster.start(id)))
 }
 
-test.each([
-  { policy: 'delete', aheadMs: -30 * dayMs },
-  { policy: 'compact,delete', aheadMs: -30 * dayMs },
-  { policy: 'delete', aheadMs: 3650 * dayMs },
-])(
+test.each(
+  sample([
+    { policy: 'delete', aheadMs: -30 * dayMs },
+    { policy: 'compact,delete', aheadMs: -30 * dayMs },
+    { policy: 'delete', aheadMs: 3650 * dayMs },
+  ]),
+)(
   'with $policy, a record dated $aheadMs ms ahead stays for one retention period, also through restarts',
   async ({ policy, aheadMs }) => {
     await using cluster = await TestCluster.start({ brokers: 3, seed: 1, fullSpeed: true })

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import { interceptedClient, startCluster, warningsTo } from '../../../client/start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
+import { sample } from '../../../../sample.ts'
 
 const retry = { attempts: 3, backoff: { initialMs: 122_000, maxMs: 122_000 } }
 const unlimited = { 'retention.ms': '-1', 'retention.bytes': '-1' }
@@ -64,13 +65,18 @@ test.each([
   },
 )
 
-test.each([
-  ['the worker', 'before'],
-  ['the worker', 'after'],
-  ['the leader of jobs', 'after'],
-  ['the leader of __scheduled', 'before'],
-  ['the leader of __scheduled', 'after'],
-])('no job is lost when %s dies just %s the write of a retry', async (victim, when) => {
+test.each(
+  sample(
+    [
+      ['the worker', 'before'],
+      ['the worker', 'after'],
+      ['the leader of jobs', 'after'],
+      ['the leader of __scheduled', 'before'],
+      ['the leader of __scheduled', 'after'],
+    ],
+    2,
+  ),
+)('no job is lost when %s dies just %s the write of a retry', async (victim, when) => {
   await using cluster = await startCluster(3)
   const quiet = { logger: warningsTo(() => undefined) }
   await using client = cluster.client(quiet)

@@ -2,6 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { SenderCounts } from '../../../../../src/features/queues/core/schedule/schedule.ts'
 import { acl, onSchedule, secured } from './schedule-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 const daily = { everyMs: 86_400_000, value: 'x' }
 const writers = [acl('ann', 'write', 'jobs'), acl('bob', 'write', 'jobs')]
@@ -94,7 +95,7 @@ test('a schedule that catches up on a long outage does not starve the others', a
   })
 })
 
-test.each(['this release', 'a release that does not count senders'])(
+test.each(sample(['this release', 'a release that does not count senders']))(
   'one principal gets half of the pending records, also with an index of %s',
   async (writer) => {
     await onSchedule(

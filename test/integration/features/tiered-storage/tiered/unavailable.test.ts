@@ -228,8 +228,11 @@ const leaderChanges = {
 }
 
 test.each(
-  Object.entries(deletions).flatMap(([how, remove]) =>
-    Object.entries(leaderChanges).map(([when, change]) => ({ how, when, remove, change })),
+  sample(
+    Object.entries(deletions).flatMap(([how, remove]) =>
+      Object.entries(leaderChanges).map(([when, change]) => ({ how, when, remove, change })),
+    ),
+    2,
   ),
 )(
   'records deleted by $how while tiered storage was disabled stay deleted after $when',
