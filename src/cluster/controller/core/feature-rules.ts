@@ -1,6 +1,6 @@
 /**
  * The rules that features add to the controller's decisions about topics and configs. Each is a pure function. The
- * controller asks the features in the order of their list, and the first rejection ends a decision.
+ * controller calls the features in the order of their list, and the first rejection ends a decision.
  */
 import { type TopicId } from '../../../base/id.ts'
 import { type NodeConfigContext } from '../../../config/effective-config.ts'

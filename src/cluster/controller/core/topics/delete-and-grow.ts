@@ -55,7 +55,7 @@ export function decideDeleteTopics(
   return decided(draft.records(), { topics })
 }
 
-/** Asks the features whether a topic may be deleted or get more partitions. `what` completes "it cannot …". */
+/** The features’ rejection of deleting a topic or adding partitions to it. `what` completes "it cannot …". */
 export function rejectReshaping(
   { image, features }: ClusterView,
   name: string,
