@@ -266,9 +266,18 @@ export class ProducerState {
     for (const header of headers) {
       const id = header.producerId
       if (id >= 0 && Number.isSafeInteger(id)) this.#replayOfProducer(bytes, header, nowMs)
-      else if (header.isControl && isProducerReset(bytes, header.at)) this.#producers.clear()
+      else if (header.isControl && isProducerReset(bytes, header.at)) this.#reset()
       this.#endOffset = offset(header.nextOffset)
     }
+  }
+
+  /**
+   * The leader has aborted the open transactions that it knows. One that is still open here has records only below the
+   * offset at which the leader began to replicate, and no marker will ever end it.
+   */
+  #reset(): void {
+    this.#producers.clear()
+    this.transactions.forgetOpen()
   }
 
   #replayOfProducer(bytes: Uint8Array, header: ParsedHeader, nowMs: number): void {

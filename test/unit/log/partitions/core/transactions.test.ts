@@ -149,3 +149,13 @@ test('a producer reset clears the source cluster’s producers but keeps its abo
     { producerId: 7, first: 0, last: 1 },
   ])
 })
+
+// Simulator seed 13614511899, scenario `mirror`.
+test('a producer reset drops an open transaction that the leader did not know', () => {
+  const { state } = new Log().write(7, 0)
+  expect(state.transactions.lastStableOffset(offset(1))).toBe(0)
+  const reset = encodeProducerReset(1)
+  stampBatch(reset, 0, { baseOffset: state.endOffset(), leaderEpoch: epoch(1) })
+  state.replayBatches(reset, 0)
+  expect(state.transactions.lastStableOffset(offset(2))).toBe(2)
+})
