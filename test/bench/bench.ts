@@ -29,6 +29,8 @@ import { failover } from './suites/failover.ts'
 import { floor } from './suites/floor.ts'
 import { groups } from './suites/with-kafka/groups.ts'
 import { idle } from './suites/idle.ts'
+import { interfaceCases, interfaces } from './interfaces/suite.ts'
+import { isShape, shapes } from './interfaces/orders.ts'
 import { fanout } from './suites/fanout.ts'
 import { mirror } from './suites/mirror.ts'
 import { large } from './suites/with-kafka/large.ts'
@@ -70,6 +72,7 @@ const { values, positionals } = parseOrExit(() =>
       groups: { type: 'string' },
       stored: { type: 'string' },
       gigabytes: { type: 'string' },
+      records: { type: 'string', multiple: true, default: ['small', 'large'] },
       functions: { type: 'boolean', default: false },
       'without-kafka': { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
@@ -165,6 +168,16 @@ const suites: Readonly<Record<string, Suite>> = {
   append,
   codec: codecs,
   schemas,
+  interfaces: async (options) =>
+    interfaces({
+      names: values.case.map((name) =>
+        name in interfaceCases ? name : usage(`unknown case ${name}`),
+      ),
+      shapes: values.records.map((name) =>
+        isShape(name) ? name : usage(`unknown records ${name}`),
+      ),
+      pairCount: positiveNumber(values.pairs, values.quick ? 1 : 3),
+    })(options),
   compact,
   console: consoleSuite,
   produce: standaloneSuite(produceCases(1)),
@@ -209,6 +222,7 @@ const help = `npm run bench -- [suite…] [options]
   degraded           stalls and p99 with one degraded node, and demotions of a healthy cluster under full load; needs Linux and gcc; takes --without-kafka, --minutes and --case: ${degradedCases.join(', ')}
   debezium           the PostgreSQL source against Debezium, both writing to Sluice; needs PostgreSQL, a JDK and Maven
   streams            sluice/streams beside Kafka Streams; takes --pairs (default 3) and --case: ${streamsCases.join(', ')}
+  interfaces         the CPU time of the SDK, the CLI, HTTP and plain gRPC beside their peers; needs kcat; takes --pairs (default 3), --records and --case: ${Object.keys(interfaceCases).join(', ')}
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK
@@ -219,6 +233,7 @@ const help = `npm run bench -- [suite…] [options]
   --partitions N     partitions in the large suite (default 5000)
   --groups N         groups in the large suite (default 5000)
   --gigabytes N,N    the stored sizes at which the aged suite measures (default 2,20)
+  --records SHAPE    the records of the interfaces suite (repeatable): ${Object.keys(shapes).join(', ')} (default: small and large)
   --stored PERCENT   objects in the idle suite, as a share of a million transactional IDs, 1000 share groups and 10000 ACLs (default 100; quick 1)
   --quick            a smoke test of a few seconds per suite; the results are not meaningful
   --json             rows as JSON: {name, value, unit, baseline?, ratio?, goal?, floorShare?}
@@ -289,11 +304,13 @@ async function runSuites(): Promise<readonly Row[]> {
   if (
     values.case.length > 0 &&
     !positionals.some((name) =>
-      ['kafka-tools', 'everyday', 'bullmq', 'degraded', 'streams', 'work'].includes(name),
+      ['kafka-tools', 'everyday', 'bullmq', 'degraded', 'streams', 'interfaces', 'work'].includes(
+        name,
+      ),
     )
   )
     usage(
-      '--case needs --against, or the suite kafka-tools, everyday, degraded, bullmq, streams or work',
+      '--case needs --against, or the suite kafka-tools, everyday, degraded, bullmq, streams, interfaces or work',
     )
   const selected =
     positionals.length === 0

@@ -5,11 +5,19 @@ const clockTicksPerSecond = 100
 
 /** Total CPU seconds that the processes have used, across all threads. */
 export function cpuSeconds(pids: readonly (number | string)[]): number {
-  return pids.reduce<number>((total, pid) => {
-    const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
-    return total + (Number(fields[11]) + Number(fields[12])) / clockTicksPerSecond
-  }, 0)
+  return pids.reduce<number>((total, pid) => total + statSeconds(pid, 11), 0)
+}
+
+/** Total CPU seconds of this process's children that have exited, and of their children. */
+export function exitedChildrenSeconds(): number {
+  return statSeconds('self', 13)
+}
+
+/** The sum of a user time in `stat` and the system time that follows it. */
+function statSeconds(pid: number | string, field: number): number {
+  const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  return (Number(fields[field]) + Number(fields[field + 1])) / clockTicksPerSecond
 }
 
 /**

@@ -73,22 +73,3 @@ export interface LoadResult {
   /** Latency counts in power-of-two buckets of milliseconds. */
   readonly histogram?: readonly { readonly atMostMs: number; readonly count: number }[]
 }
-
-/** The input of `clients.ts`. */
-export interface ClientSpec {
-  readonly client: 'sluice' | 'kafkajs' | 'platformatic'
-  readonly bootstrap: string
-  readonly topic: string
-  /** One record per call, many records per call, or consuming the topic from its beginning in a new group. */
-  readonly work: 'send' | 'batch' | 'consume'
-  /** The number of records sent as a warm-up. `consume` has no warm-up. */
-  readonly warmUpCount: number
-  readonly recordCount: number
-}
-
-/** The output of `clients.ts`. */
-export interface ClientResult {
-  readonly recordsPerSecond: number
-  /** The client's CPU time per record. */
-  readonly cpuMicros: number
-}

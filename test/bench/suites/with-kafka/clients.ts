@@ -1,21 +1,39 @@
 /**
  * Compares Sluice's SDK on Sluice with the faster of kafkajs and @platformatic/kafka on Kafka, using the same records.
  */
-import { run } from '../../child.ts'
-import { type ClientResult, type ClientSpec } from '../../load/spec.ts'
+import { ClientProcess, type ClientSpec } from '../../interfaces/client-process.ts'
 import { createTopic } from '../../kafka/topics.ts'
 import { startClusterPair } from '../../cluster-pair.ts'
 import { type Row, type Suite } from '../../row.ts'
 import { measureAlternating } from '../../alternate.ts'
 
-const program = new URL('../../load/clients.ts', import.meta.url).pathname
-const limitSeconds = 300
 const topic = 'clients'
 
 const rounds = [
-  { work: 'batch', name: 'batches of 1 000 records', goal: 2.5, recordCount: 1_000_000 },
-  { work: 'consume', name: 'consuming in a group', goal: 3, recordCount: 1_000_000 },
-  { work: 'send', name: 'one record per call, 200 in flight', goal: 2, recordCount: 40_000 },
+  {
+    work: 'send-many',
+    callRecordCount: 1000,
+    pendingCallCount: 4,
+    name: 'batches of 1 000 records',
+    goal: 2.5,
+    recordCount: 1_000_000,
+  },
+  {
+    work: 'batches',
+    callRecordCount: 1,
+    pendingCallCount: 1,
+    name: 'consuming in a group',
+    goal: 3,
+    recordCount: 1_000_000,
+  },
+  {
+    work: 'send',
+    callRecordCount: 1,
+    pendingCallCount: 200,
+    name: 'one record per call, 200 in flight',
+    goal: 2,
+    recordCount: 40_000,
+  },
 ] as const
 
 /** Records of 1 KiB per second, on six partitions without fsync. The consume round reads what the batch round wrote. */
@@ -24,18 +42,16 @@ export const clients: Suite = async ({ isQuick }) => {
   const { ours, theirs } = clusters
   for (const server of [ours, theirs]) await createTopic(server, topic, { flush: 'interval' })
   const rows: Row[] = []
-  for (const { work, name, goal, recordCount: full } of rounds) {
+  for (const { work, name, goal, recordCount: full, ...calls } of rounds) {
     const recordCount = isQuick ? full / 20 : full
-    const rateOf = async (client: ClientSpec['client']): Promise<number> => {
+    const start = (client: ClientSpec['client']): ClientProcess => {
       const { bootstrap } = client === 'sluice' ? ours : theirs
-      const warmUpCount = recordCount / 5
-      const spec: ClientSpec = { client, bootstrap, topic, work, warmUpCount, recordCount }
-      const output = await run(process.execPath, [program, JSON.stringify(spec)], {
-        limitSeconds,
-        what: `the ${client} client`,
-      })
-      const result = JSON.parse(output.stdout) as ClientResult // decoder: trusted output of the child process
-      const { recordsPerSecond, cpuMicros } = result
+      return new ClientProcess({ client, bootstrap, topic, format: 'bytes', work, ...calls })
+    }
+    const rateOf = async (client: ClientSpec['client']): Promise<number> => {
+      await using program = start(client)
+      if (work !== 'batches') await program.round(recordCount / 5)
+      const { recordsPerSecond, cpuMicros } = await program.round(recordCount)
       const summary = `${Math.round(recordsPerSecond)} rec/s, ${cpuMicros.toFixed(1)} µs CPU per record`
       process.stderr.write(`  ${client}, ${work}: ${summary}\n`)
       return recordsPerSecond
