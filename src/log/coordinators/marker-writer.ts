@@ -54,6 +54,11 @@ interface MarkedPartition {
   readonly error?: ItemError
 }
 
+interface RetriedWrite {
+  readonly isCommit: boolean
+  readonly partitions: readonly MarkedPartition[]
+}
+
 /**
  * The result of writing markers. `followed` means that all markers are written, and that the producer's next
  * transaction has begun or is about to begin in one of the partitions.
@@ -64,7 +69,7 @@ export class MarkerWriter {
   readonly #deps: MarkerWriterDeps
   readonly #pending = new Map<string, PendingRequest>()
   /** The partitions that still lack a marker, for each write in progress. */
-  readonly #remaining = new Map<string, readonly MarkedPartition[]>()
+  readonly #remaining = new Map<string, RetriedWrite>()
   readonly #rejections: RejectionMonitor
 
   constructor(deps: MarkerWriterDeps) {
@@ -87,7 +92,14 @@ export class MarkerWriter {
     ending: EndingTransaction,
     coordinatorEpoch: number,
   ): readonly MarkedPartition[] | undefined {
-    return this.#remaining.get(keyOf(ending, coordinatorEpoch))
+    return this.#remaining.get(keyOf(ending, coordinatorEpoch))?.partitions
+  }
+
+  /** The partitions whose commit markers are being retried. */
+  blockingCommits(): readonly MarkedPartition[] {
+    return [...this.#remaining.values()].flatMap((write) =>
+      write.isCommit ? write.partitions : [],
+    )
   }
 
   async #write(ending: EndingTransaction, coordinator: MarkerSender): Promise<MarkerWriteResult> {
@@ -110,7 +122,10 @@ export class MarkerWriter {
         return result
       }
       if (coordinator.isSingleAttempt === true) return 'failed'
-      this.#remaining.set(keyOf(ending, coordinator.coordinatorEpoch), remaining)
+      this.#remaining.set(keyOf(ending, coordinator.coordinatorEpoch), {
+        isCommit: ending.isCommit,
+        partitions: remaining,
+      })
       const error = remaining.find((marked) => marked.error !== undefined)?.error
       if (error !== undefined) this.#rejections.recordRejection(error, ending.producerId)
       const existing = await this.#withoutDeleted(remaining, coordinator.signal)

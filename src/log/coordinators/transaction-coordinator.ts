@@ -278,6 +278,11 @@ export class TransactionCoordinator {
     return this.#pause
   }
 
+  /** The partitions that have rejected the marker of a commit, which `drain` would wait for. */
+  blockingCommits(): readonly { readonly topic: string; readonly partition: PartitionIndex }[] {
+    return this.#options.markers.blockingCommits()
+  }
+
   /** Resolves with true once a shard's commits lack markers only in skipped partitions, or with false if the pause ends. */
   async drain(
     partition: PartitionIndex,

@@ -235,6 +235,7 @@ function createBackups(
       const confirm = deps.appender.leadership(hosted)?.confirmLeadership
       return confirm !== undefined && (await confirm(deadlineAtMs)) === undefined
     },
+    blockingCommits: () => transactions.blockingCommits(),
     pauseCommits: (durationMsMax) => {
       const pause = transactions.pauseCommits(durationMsMax)
       return {

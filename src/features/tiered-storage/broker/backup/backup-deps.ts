@@ -48,6 +48,11 @@ export interface BackupDeps {
   readonly isHighWatermarkCurrent: (hosted: HostedPartition) => boolean
   /** Resolves with true once the followers confirm that this broker still leads the partition. */
   readonly confirmLeadership: (hosted: HostedPartition, deadlineAtMs: number) => Promise<boolean>
+  /** The partitions, on any broker, that have rejected a commit marker of this broker's coordinators. */
+  readonly blockingCommits: () => readonly {
+    readonly topic: string
+    readonly partition: PartitionIndex
+  }[]
   readonly pauseCommits: (durationMsMax: number) => PausedCommits
   readonly readOffsets: ReadShard<GroupsDocument['offsets']>
   readonly readShares: ReadShard<GroupsDocument['shares']>

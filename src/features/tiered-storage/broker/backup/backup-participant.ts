@@ -26,7 +26,7 @@ import {
   unlessDamaged,
 } from './backup-deps.ts'
 import { unlessHung } from '../../../../runtime/disk-hang.ts'
-import { BrokerCut, type LedPartition } from './broker-cut.ts'
+import { type PartitionId, BrokerCut, type LedPartition } from './broker-cut.ts'
 import { PartitionCopier } from './partition-copier.ts'
 
 type Uploaded = NonNullable<BackupStepResponse['uploaded']>
@@ -188,7 +188,7 @@ export class BackupParticipant {
   }
 }
 
-function idOf({ topicId, partition }: HostedPartition): BackupStepResponse['led'][number] {
+function idOf({ topicId, partition }: PartitionId): BackupStepResponse['led'][number] {
   return { topicId, partition }
 }
 

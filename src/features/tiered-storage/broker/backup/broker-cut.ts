@@ -37,6 +37,8 @@ export interface LedPartition {
   end?: Offset
 }
 
+export type PartitionId = Pick<HostedPartition, 'topicId' | 'partition'>
+
 /** Limits the requests that wait for followers at once. */
 const confirmationCountMax = 1000
 
@@ -73,8 +75,14 @@ export class BrokerCut {
   }
 
   /** The partitions whose end offset is unknown, or that cannot commit the marker of a transaction. */
-  unready(): readonly HostedPartition[] {
-    return [...this.#deps.hosted()].filter((hosted) => {
+  unready(): readonly PartitionId[] {
+    const { topicIds } = this.#deps.metadata.current()
+    // A transaction needs a marker also in a partition that it has added but not written to, whose leader knows nothing of it.
+    const blocking = this.#deps.blockingCommits().flatMap(({ topic, partition }) => {
+      const topicId = topicIds.get(topic)
+      return topicId === undefined ? [] : { topicId, partition }
+    })
+    const led = [...this.#deps.hosted()].filter((hosted) => {
       const leader = hosted.state.leader()
       if (leader === undefined) return false
       // A marker above the high watermark has closed its transaction, but its coordinator still waits for it.
@@ -82,6 +90,7 @@ export class BrokerCut {
         !leader.hasEnoughInSync() && hosted.producers.hasTransactionFrom(leader.highWatermark())
       return isStuck || !this.#deps.isHighWatermarkCurrent(hosted)
     })
+    return [...new Map([...blocking, ...led].map((id) => [partitionKey(id), id])).values()]
   }
 
   /** The partitions in which a transaction was open at any time since the attempt began. */
@@ -220,7 +229,7 @@ export class BrokerCut {
     })
   }
 
-  #isSkipped(id: Pick<HostedPartition, 'topicId' | 'partition'>): boolean {
+  #isSkipped(id: PartitionId): boolean {
     return this.#skipped.has(id.topicId) || this.#skipped.has(partitionKey(id))
   }
 }

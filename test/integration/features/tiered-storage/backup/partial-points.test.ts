@@ -210,6 +210,33 @@ test.each([
   },
 )
 
+test('a commit that waits for a partition without any of its records stops no restore point', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    const { admin, client, on } = fixture
+    await admin.createTopic('a', { assignments: [[1]] })
+    await admin.createTopic('t', { assignments: [[2, 3]], config: { 'min.insync.replicas': '2' } })
+    const committing = client.producer({ transactionalId: 'x' }).transaction(async (open) => {
+      await open.send('a', { value: 'only' })
+      const { producerId, producerEpoch } = await admin.transactions.describe('x')
+      const { partitions } = await admin.describeTopic('__transaction_state')
+      const topics = [{ topic: 't', partitions: [0] }]
+      const add = { transactionalId: 'x', producerId, producerEpoch, topics }
+      await client
+        .connection()
+        .request(partitions[0].leader, 'add-partitions-to-transaction', add, { timeoutMs: 1000 })
+      on.cluster.stop(fixture.node(3), 'kill')
+      await on.sleep(15_000)
+    })
+    committing.catch(() => undefined)
+    await on.sleep(30_000)
+    await enableBackups(fixture)
+    const opened = await nextPoint(fixture)
+    expect(missingOf(opened)).toEqual(['t'])
+    expect((await checkPoint(opened)).topics.get('a')).toMatchObject([{ value: 'only' }])
+  }
+  await withTieredCluster(3, check, settings)
+})
+
 test.each([1, 2])(
   'a stuck marker on broker %i does not hold up the marker of a healthy partition there',
   async (leader) => {
