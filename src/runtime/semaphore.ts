@@ -25,14 +25,9 @@ export class Semaphore {
    * passes its permit directly to the next in the queue, so that a new arrival cannot overtake it.
    */
   async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#active < this.#concurrencyMax) {
-      this.#active += 1
-      return this.#runAndRelease(work)
-    }
-    if (this.#queue.length >= this.#queueCountMax)
-      throw new SemaphoreFullError('the wait queue is full')
+    if (this.tryAcquire()) return this.#runAndRelease(work)
     return new Promise<T>((resolve, reject) => {
-      this.#queue.push(() => {
+      this.#enqueue(() => {
         this.#runAndRelease(work).then(resolve, reject)
       })
     })
@@ -42,10 +37,35 @@ export class Semaphore {
     try {
       return await work()
     } finally {
-      const next = this.#queue.shift()
-      if (next === undefined) this.#active -= 1
-      else next()
+      this.release()
     }
+  }
+
+  /** Takes a permit if one is free. The caller must `release` it. */
+  tryAcquire(): boolean {
+    if (this.#active >= this.#concurrencyMax) return false
+    this.#active += 1
+    return true
+  }
+
+  /** Waits for a permit, in the same queue as `run`. The caller must `release` it. */
+  async acquire(): Promise<void> {
+    if (!this.tryAcquire())
+      await new Promise<void>((resolve) => {
+        this.#enqueue(resolve)
+      })
+  }
+
+  release(): void {
+    const next = this.#queue.shift()
+    if (next === undefined) this.#active -= 1
+    else next()
+  }
+
+  #enqueue(start: () => void): void {
+    if (this.#queue.length >= this.#queueCountMax)
+      throw new SemaphoreFullError('the wait queue is full')
+    this.#queue.push(start)
   }
 }
 

@@ -73,10 +73,12 @@ export class FailurePolicy<K, V> {
     const isDone = await processor.process(ConsumedRecord.copyOf(record), {
       signals: { ending: signal, stopping: signal },
       restore: () => ConsumedRecord.copyOf(record),
-      schedule: async (work) => (signal.aborted ? 'ended' : work()),
+      schedule: async (start) => (signal.aborted ? 'ended' : start()),
+      returned: () => undefined,
+      finished: () => undefined,
       failed: () => undefined,
     })
-    if (isDone === false)
+    if (!isDone)
       throw new SluiceError('CANCELLED', 'the signal aborted before the record was handled')
   }
 }

@@ -8,11 +8,17 @@
  * another. A record is done only when its handler's writes are acknowledged, which the next handler does not wait for.
  */
 import { offset } from '../../base/id.ts'
+import { murmur2 } from '../core/murmur2.ts'
 import { type PartitionReader } from '../core/partition-reader.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
-import { BatchIterator, type ConsumedRecord, restorerOf } from '../consumer/consumed-record.ts'
+import {
+  BatchIterator,
+  type ConsumedRecord,
+  type RecordRestorer,
+  restorerOf,
+} from '../consumer/consumed-record.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { isOutage } from '../handler/error-classification.ts'
 import { type WritesOutcome } from '../handler/pending-writes.ts'
@@ -20,6 +26,7 @@ import { type Handles } from '../topic-handle.ts'
 import { combineSignals } from '../cluster/deadline.ts'
 import { type GroupPartition, type PartitionTracker } from './group-partition.ts'
 import { type GroupSession } from './group-session.ts'
+import { KeyedExecutor } from './keyed-executor.ts'
 import {
   type RecordProcessor,
   type ProcessingHost,
@@ -132,8 +139,12 @@ export class HandlerRun<K, V> {
   async #readAll(partition: GroupPartition): Promise<void> {
     const { reader } = partition
     const { fetcher, turns } = this.#session.reading
-    const executor = new KeyedExecutor(this.#byKey ? this.#handlerCountMax : 1, (cause) => {
-      this.#fail(sluiceErrorOf(cause, 'processing a record'))
+    const executor = new KeyedExecutor({
+      busyCountMax: this.#byKey ? this.#handlerCountMax : 1,
+      heldBytesMax: () => Math.max(waitingBytesMin, this.#deps.waitingBytesMax / this.#loops.size),
+      onError: (cause) => {
+        this.#fail(sluiceErrorOf(cause, 'processing a record'))
+      },
     })
     const ending = combineSignals(partition.revoking, this.#ending.signal)
     const stopping = combineSignals(partition.signal, this.#stopping.signal)
@@ -174,48 +185,56 @@ export class HandlerRun<K, V> {
     const range = { from: position, to: stored.nextOffset }
     collector.traceReceive(source, [opened], range)
     const records = new BatchIterator(source, [opened], range)
-    const host: ProcessingHost<K, V> = {
-      signals,
-      // A handler may modify the record's bytes, so retries and dead-letter records use a copy.
-      restore: restorerOf(source, [opened]),
-      schedule: async (work) => this.#schedule(partition, owner, work),
-      failed: (record, failure) => {
-        partition.failed = { offset: record.offset, ...failure }
-      },
-    }
-    const bytesMax = (): number =>
-      Math.max(waitingBytesMin, this.#deps.waitingBytesMax / this.#loops.size)
-    for (;;) {
-      await executor.waitForCapacity(bytesMax)
-      if (!isCurrent()) return
-      const record = records.nextRecord()
-      if (record === undefined) break
+    // A handler may modify the record's bytes, so retries and dead-letter records use a copy.
+    const host = this.#hostOf({ partition, owner }, signals, restorerOf(source, [opened]))
+    const memory = opened.decompressed ?? stored.bytes
+    await executor.feed(() => {
+      const record = isCurrent() ? records.nextRecord() : undefined
+      if (record === undefined) return undefined
       reader.advance(offset(record.offset + 1))
       owner.delivered(record.offset)
-      executor.add(this.#byKey ? keyOf(record) : '', {
-        run: async () => this.#process(record, host, { partition, owner }),
-        memory: opened.decompressed ?? stored.bytes,
-      })
-    }
+      // eslint-disable-next-line @typescript-eslint/promise-function-async -- async would add promises to every record
+      const run = (): Promise<boolean> => this.#deps.processor.process(record, host)
+      return { key: this.#byKey ? keyOf(record) : undefined, run, memory }
+    })
+    if (!isCurrent()) return
     advanceTo(reader, stored.nextOffset)
     collector.fetcher.replan()
   }
 
-  async #process(
-    record: ConsumedRecord<K, V>,
-    host: ProcessingHost<K, V>,
+  #hostOf(
     source: RecordOwner,
-  ): Promise<void> {
-    try {
-      const result = await this.#deps.processor.process(record, host)
-      if (result === true) record.done()
-      else if (result !== false)
-        this.#finishAfter(result.writes, record, source).catch((cause: unknown) => {
-          this.#fail(sluiceErrorOf(cause, 'processing a record'))
-        })
-    } catch (cause) {
-      this.#fail(sluiceErrorOf(cause, 'processing a record'))
+    signals: ProcessingSignals,
+    restore: RecordRestorer<K, V>,
+  ): ProcessingHost<K, V> {
+    const { partition } = source
+    const { reading: collector } = this.#session
+    return {
+      signals,
+      restore,
+      schedule: <T>(start: () => T | Promise<T>): T | Promise<T | 'ended'> => {
+        const mustWait = partition.reader.isPaused || this.#isOver(source) || collector.isYieldDue()
+        return mustWait || !this.#semaphore.tryAcquire() ? this.#startLater(source, start) : start()
+      },
+      returned: () => {
+        this.#semaphore.release()
+      },
+      finished: (record, writes) => {
+        if (writes === undefined) record.done()
+        else
+          this.#finishAfter(writes, record, source).catch((cause: unknown) => {
+            this.#fail(sluiceErrorOf(cause, 'processing a record'))
+          })
+      },
+      failed: (record, failure) => {
+        partition.failed = { offset: record.offset, ...failure }
+      },
     }
+  }
+
+  /** Whether the record may belong to another member by now, or this member has rewound to an earlier offset. */
+  #isOver({ partition, owner }: RecordOwner): boolean {
+    return this.#hasEnded(partition) || !owner.isCurrent()
   }
 
   /** Later records may have been handled by the time a write fails, so the failure policy cannot apply to it. */
@@ -241,30 +260,22 @@ export class HandlerRun<K, V> {
     }
   }
 
-  /**
-   * Starts a handler once a concurrency slot is free and its partition is not paused. Gives up if processing ends
-   * first, because the record may belong to another member by then, or this member has rewound to an earlier offset.
-   */
-  async #schedule<T>(
-    partition: GroupPartition,
-    owner: PartitionTracker,
-    work: () => Promise<T>,
-  ): Promise<T | 'ended'> {
-    const { reader } = partition
-    const hasEnded = (): boolean => this.#hasEnded(partition) || !owner.isCurrent()
+  /** Starts a handler once a concurrency slot is free and its partition is not paused, unless processing ends first. */
+  async #startLater<T>(source: RecordOwner, start: () => T | Promise<T>): Promise<T | 'ended'> {
+    const { reader } = source.partition
     const { reading: collector } = this.#session
-    const { arrived } = collector.fetcher
+    const { signal } = this.#ending
+    const isOver = (): boolean => this.#isOver(source)
+    const isPaused = (): boolean => reader.isPaused
     for (;;) {
-      if (reader.isPaused)
-        await arrived.until(() => !reader.isPaused || hasEnded(), { signal: this.#ending.signal })
-      if (hasEnded()) return 'ended'
-      const started = await this.#semaphore.run(async () => {
-        // Handlers that yielded together resume one by one, so each checks again whether the previous one ran for long.
-        while (collector.isYieldDue() && !hasEnded())
-          await collector.yieldToEventLoop(this.#ending.signal)
-        return reader.isPaused || hasEnded() ? undefined : { outcome: await work() }
-      })
-      if (started !== undefined) return started.outcome
+      if (isPaused())
+        await collector.fetcher.arrived.until(() => !isPaused() || isOver(), { signal })
+      if (isOver()) return 'ended'
+      await this.#semaphore.acquire()
+      // Handlers that yielded together resume one by one, so each checks again whether the previous one ran for long.
+      while (collector.isYieldDue() && !isOver()) await collector.yieldToEventLoop(signal)
+      if (!isPaused() && !isOver()) return start()
+      this.#semaphore.release()
     }
   }
 }
@@ -279,88 +290,11 @@ function advanceTo(reader: PartitionReader, next: number): void {
   if ((reader.position ?? next) < next) reader.advance(offset(next))
 }
 
-/** Returns the key that orders the record. Keyless records have none, and are not ordered relative to each other. */
-function keyOf<K, V>(record: ConsumedRecord<K, V>): string | undefined {
-  const { key } = record.raw()
-  return key === undefined ? undefined : String.fromCharCode(...key.subarray(0, 1000))
-}
-
-interface KeyedTask {
-  readonly run: () => Promise<void>
-  /** The fetch buffer that contains the record. All of it is retained while the record waits. */
-  readonly memory: Uint8Array
-}
-
 /**
- * Orders the processing of one partition's records in `run`. Tasks with the same key run sequentially, and those
- * with different keys concurrently. A task that waits for its key does not block other keys.
+ * Returns a hash of the key that orders the record. Two keys with the same hash merely run one after the other. Keyless
+ * records have none, and are not ordered relative to each other.
  */
-class KeyedExecutor {
-  readonly #busyCountMax: number
-  readonly #onError: (cause: unknown) => void
-  readonly #queues = new Map<string, KeyedTask[]>()
-  /** Number of waiting tasks that retain each buffer. */
-  readonly #memoryRefCounts = new Map<Uint8Array, number>()
-  readonly #ended = new Notifier()
-  #heldBytes = 0
-  #busyCount = 0
-
-  /**
-   * At most `busyCountMax` tasks run concurrently. `onError` is called if a task rejects, which should never happen.
-   */
-  constructor(busyCountMax: number, onError: (cause: unknown) => void) {
-    this.#busyCountMax = busyCountMax
-    this.#onError = onError
-  }
-
-  /** Waits until another task could start immediately, and waiting tasks retain less than `bytesMax()`. */
-  async waitForCapacity(bytesMax: () => number): Promise<void> {
-    await this.#ended.until(
-      () => this.#busyCount < this.#busyCountMax && this.#heldBytes < bytesMax(),
-    )
-  }
-
-  /** Waits until all tasks have finished. */
-  async idle(): Promise<void> {
-    await this.#ended.until(() => this.#busyCount === 0)
-  }
-
-  /** Starts a task, or queues it if its key is busy. A task without a key starts immediately. */
-  add(key: string | undefined, task: KeyedTask): void {
-    const queue = key === undefined ? undefined : this.#queues.get(key)
-    if (queue === undefined) {
-      this.#drain(key, task.run).catch(this.#onError)
-      return
-    }
-    queue.push(task)
-    const count = this.#memoryRefCounts.get(task.memory) ?? 0
-    if (count === 0) this.#heldBytes += task.memory.length
-    this.#memoryRefCounts.set(task.memory, count + 1)
-  }
-
-  /** Runs the tasks of a key until none is left. */
-  async #drain(key: string | undefined, first: () => Promise<void>): Promise<void> {
-    const queue: KeyedTask[] = []
-    if (key !== undefined) this.#queues.set(key, queue)
-    this.#busyCount += 1
-    await first()
-    for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-      this.#releaseMemory(next.memory)
-      await next.run()
-    }
-    this.#busyCount -= 1
-    if (key !== undefined) this.#queues.delete(key)
-    this.#ended.notify()
-  }
-
-  #releaseMemory(memory: Uint8Array): void {
-    const count = (this.#memoryRefCounts.get(memory) ?? 0) - 1
-    if (count > 0) {
-      this.#memoryRefCounts.set(memory, count)
-      return
-    }
-    this.#memoryRefCounts.delete(memory)
-    this.#heldBytes -= memory.length
-    this.#ended.notify()
-  }
+function keyOf<K, V>(record: ConsumedRecord<K, V>): number | undefined {
+  const { key } = record.raw()
+  return key && murmur2(key)
 }

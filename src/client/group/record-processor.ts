@@ -7,6 +7,7 @@ import { reasonOf } from '../handler/dead-letter.ts'
 import { type FailureHandler, type RecordWriter } from '../handler/failure-handler.ts'
 import { type InstrumentedHandler } from '../handler/instrument-handler.ts'
 import { PendingWrites, type WritesOutcome } from '../handler/pending-writes.ts'
+import { type ProcessSpan } from '../handler/process-span.ts'
 import { delayMsOf, type Failure, nextStep } from '../handler/retry-policy.ts'
 import { type RecordHandler } from './run-options.ts'
 
@@ -34,8 +35,12 @@ export interface ProcessingHost<K, V> {
   readonly signals: ProcessingSignals
   /** Returns the record as it was fetched, even if a handler has modified its bytes. */
   readonly restore: (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
-  /** Runs a handler as soon as it may start, and awaits it. Resolves with `ended` if processing ends first. */
-  readonly schedule: <T>(work: () => Promise<T>) => Promise<T | 'ended'>
+  /** Calls `start` as soon as a handler may start, and returns its result. That is `ended` if processing ends first. */
+  readonly schedule: <T>(start: () => T | Promise<T>) => T | 'ended' | Promise<T | 'ended'>
+  /** Called when a handler that `schedule` has started has finished. */
+  readonly returned: () => void
+  /** Called once the record is processed, skipped or dead-lettered. The `writes` of its handler may still fail. */
+  readonly finished: (record: ConsumedRecord<K, V>, writes: WritesOutcome | undefined) => void
   /** Called after each failed attempt. */
   readonly failed: (record: ConsumedRecord<K, V>, failure: FailedAttempt) => void
 }
@@ -44,10 +49,6 @@ export interface ProcessingHost<K, V> {
 export interface FailedAttempt {
   readonly attemptCount: number
   readonly reason: string
-}
-
-interface Unwritten {
-  readonly writes: WritesOutcome
 }
 
 /** Takes a record through its handler, its retries and the failure policy. */
@@ -60,63 +61,61 @@ export class RecordProcessor<K, V> {
 
   /**
    * Resolves with true once the record is processed, skipped or dead-lettered, and with false if processing ended
-   * first. Resolves with `writes` if the handler has succeeded but its writes have yet to. Rejects if its last failure
-   * stops the run.
+   * first. Rejects if its last failure stops the run. A successful attempt passes through no other asynchronous
+   * function, because each would cost as much as a short handler.
    */
-  async process(
-    record: ConsumedRecord<K, V>,
-    host: ProcessingHost<K, V>,
-  ): Promise<boolean | Unwritten> {
-    const failure = await this.#attemptAll(record, host)
-    if (failure === undefined) return true
-    if (failure === 'ended') return false
-    if ('writes' in failure) return failure
-    const { failures, producer } = this.#deps
-    try {
-      if (host.signals.stopping.aborted) return false
-      await failures.giveUp(() => host.restore(record), failure, producer())
-      return true
-    } finally {
-      failure.span?.end(failure)
-    }
-  }
-
-  async #attemptAll(
-    record: ConsumedRecord<K, V>,
-    { signals: { ending, stopping }, restore, schedule, failed }: ProcessingHost<K, V>,
-  ): Promise<Failure | Unwritten | 'ended' | undefined> {
+  async process(record: ConsumedRecord<K, V>, host: ProcessingHost<K, V>): Promise<boolean> {
     const { ports, handler, failures } = this.#deps
+    const { ending, stopping } = host.signals
     const rules = failures.attemptRules
     let sinceMs: number | undefined
     let attempt = 1
     for (let delayCount = 0; ; delayCount++) {
-      const decoded = decode(delayCount === 0 ? record : restore(record))
-      if ('error' in decoded) return { ...decoded, span: startSpan(record, attempt, rules) }
+      const decoded = decode(delayCount === 0 ? record : host.restore(record))
+      if ('error' in decoded)
+        return this.#giveUp(record, host, { ...decoded, span: startSpan(record, attempt, rules) })
       const context = { signal: stopping, attempt }
       const writes = new PendingWrites()
       const call: RecordHandler<K, V> = (given, own) => handler(given, own, writes)
       const running = preventSkips(ports.clock)
-      const failure = await schedule(async () => {
-        const span = startSpan(decoded, context.attempt, rules)
-        const outcome = await runAttempt(call, { record: decoded, context, span }, rules)
-        if (outcome === undefined) span?.end()
-        return outcome
+      let span: ProcessSpan | undefined
+      const failure = await host.schedule((): ReturnType<typeof runAttempt> => {
+        span = startSpan(decoded, context.attempt, rules)
+        return runAttempt(call, { record: decoded, context, span }, rules)
       })
       running?.cancel()
-      if (failure === 'ended') return failure
+      if (failure === 'ended') return false
+      host.returned()
       if (failure === undefined) {
-        const outcome = writes.close()
-        return outcome && { writes: outcome }
+        span?.end()
+        host.finished(record, writes.close())
+        return true
       }
-      failed(record, { attemptCount: attempt, reason: reasonOf(failure.error) })
+      host.failed(record, { attemptCount: attempt, reason: reasonOf(failure.error) })
       const step = nextStep(failure, failures.policy)
-      if (step.type === 'give-up') return failure
+      if (step.type === 'give-up') return this.#giveUp(record, host, failure)
       failure.span?.end(failure)
       sinceMs ??= ports.clock.nowMs()
       if (step.type === 'retry') attempt += 1
       else failures.reportTransient(record, failure.error, sinceMs)
       await skippableSleep(ports.clock, delayMsOf(step, delayCount, ports.entropy), ending)
-      if (ending.aborted) return 'ended'
+      if (ending.aborted) return false
     }
+  }
+
+  async #giveUp(
+    record: ConsumedRecord<K, V>,
+    host: ProcessingHost<K, V>,
+    failure: Failure,
+  ): Promise<boolean> {
+    const { failures, producer } = this.#deps
+    try {
+      if (host.signals.stopping.aborted) return false
+      await failures.giveUp(() => host.restore(record), failure, producer())
+    } finally {
+      failure.span?.end(failure)
+    }
+    host.finished(record, undefined)
+    return true
   }
 }
