@@ -34,8 +34,16 @@ export function utf8(text: string): Uint8Array {
 
 /** Decodes UTF-8 losslessly. Throws `MalformedBytesError` if the bytes are not valid UTF-8. */
 export function textOf(bytes: Uint8Array): string {
+  return textAt(bytes, 0, bytes.length)
+}
+
+/** Like `textOf`, for a part of the bytes. A short text needs no view, which would cost more than decoding it. */
+export function textAt(bytes: Uint8Array, from: number, length: number): string {
   try {
-    return shortAscii(bytes) ?? decoder.decode(bytes)
+    return (
+      shortAscii(bytes, from, length) ??
+      decoder.decode(length === bytes.length ? bytes : bytes.subarray(from, from + length))
+    )
   } catch {
     throw new MalformedBytesError('not UTF-8')
   }
@@ -43,7 +51,7 @@ export function textOf(bytes: Uint8Array): string {
 
 /** Decodes UTF-8, with U+FFFD in place of each invalid sequence. */
 export function lenientTextOf(bytes: Uint8Array): string {
-  return shortAscii(bytes) ?? lenientDecoder.decode(bytes)
+  return shortAscii(bytes, 0, bytes.length) ?? lenientDecoder.decode(bytes)
 }
 
 /** Scratch arrays for `shortAscii`, one per string length. */
@@ -55,12 +63,12 @@ const charactersByLength = Array.from({ length: 25 }, (_, length) =>
  * Decodes up to 24 ASCII bytes, which covers most keys, four times as fast as `TextDecoder`. Returns undefined for any
  * other input.
  */
-function shortAscii(bytes: Uint8Array): string | undefined {
-  const characters = charactersByLength[bytes.length]
+function shortAscii(bytes: Uint8Array, from: number, length: number): string | undefined {
+  const characters = charactersByLength[length]
   if (characters === undefined) return undefined
   let bits = 0
-  for (let at = 0; at < bytes.length; at++) {
-    const byte = bytes[at] ?? 0
+  for (let at = 0; at < length; at++) {
+    const byte = bytes[from + at] ?? 0
     bits |= byte
     characters[at] = byte
   }
@@ -221,7 +229,8 @@ export class ByteReader {
 
   /** Reads a UTF-8 string that is prefixed with its byte length as a varint. */
   text(): string {
-    return textOf(this.bytes(this.count(1)))
+    const length = this.count(1)
+    return textAt(this.#bytes, this.#take(length), length)
   }
 
   /**

@@ -1,6 +1,8 @@
 /** Validates and serializes an application's record, orders the fields of a JSON key, and chooses the partition. */
 import { isComposite, jsonStartOf, FieldOrderCheck, withSortedFields } from '../../base/json-key.ts'
 import { isBytes, isError } from '../../base/builtin-types.ts'
+import { type Serde } from '../../base/serde.ts'
+import { shortLivedBytesOf } from '../../base/short-lived-bytes.ts'
 import { loneSurrogateMessage } from '../../base/well-formed.ts'
 import { partitionOfKey } from '../core/murmur2.ts'
 import { type RecordInput } from '../core/partition-queue.ts'
@@ -47,8 +49,8 @@ export function encodeRecord<K, V>(
   }
   // `null` from untyped callers also means no key. A JSON serde would turn it into the string `null`.
   const hasKey = key !== undefined && (key as unknown) !== null
-  const keyBytes = hasKey ? serialized(topic.key.serialize, key, topic.name) : undefined
-  const valueBytes = serialized(topic.value.serialize, value, topic.name)
+  const keyBytes = hasKey ? serialized(topic.key, key, topic.name) : undefined
+  const valueBytes = serialized(topic.value, value, topic.name)
   let recordHeaders = headers === undefined ? noHeaders : headerList(headers, topic.name)
   if (ttlMs !== undefined) {
     checkCount('ttlMs', ttlMs)
@@ -144,13 +146,13 @@ export function partitionFor(
 }
 
 function serialized<T>(
-  serialize: (value: T) => Uint8Array | undefined,
+  serde: Pick<Serde<T>, 'serialize'>,
   value: T,
   topic: string,
 ): Uint8Array | undefined {
   let bytes: unknown // an untyped serde may return anything
   try {
-    bytes = serialize(value)
+    bytes = shortLivedBytesOf(serde, value)
   } catch (cause) {
     if (cause instanceof SluiceError) throw cause
     const why = isError(cause) ? cause.message : String(cause)

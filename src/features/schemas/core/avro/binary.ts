@@ -2,12 +2,13 @@
  * Reads and writes the primitives of Avro's binary encoding. The input is untrusted: `AvroInput` never reads past the
  * end, and throws `MalformedBytesError` instead of returning a value that no writer can have meant.
  */
-import { MalformedBytesError, textOf, utf8 } from '../../../../base/bytes.ts'
+import { MalformedBytesError, textAt, utf8 } from '../../../../base/bytes.ts'
 import { type StepBudget } from '../../../../base/step-budget.ts'
 
 /** Maximum number of array items in one record that take no bytes, such as nulls. */
 const emptyItemCountMax = 10_000_000
 
+const encoder = new TextEncoder()
 const scratchBytes = new Uint8Array(8)
 const scratch = new DataView(scratchBytes.buffer)
 
@@ -89,7 +90,8 @@ export class AvroInput {
   }
 
   string(): string {
-    return textOf(this.bytes())
+    const length = this.int()
+    return textAt(this.#bytes, this.#take(length), length)
   }
 
   /** Reads the item count of the next block of an array or map. The last block has the count 0. */
@@ -181,7 +183,7 @@ export class AvroOutput {
 
   /** Returns false, and writes nothing, if the string has a lone surrogate. */
   string(text: string): boolean {
-    if (text.length < 64 && this.#shortAscii(text)) return true
+    if (text.length < 64 ? this.#shortAscii(text) : this.#longAscii(text)) return true
     if (!text.isWellFormed()) return false
     this.bytes(utf8(text))
     return true
@@ -198,6 +200,18 @@ export class AvroOutput {
     block[this.at] = text.length * 2
     this.at = start + text.length
     return true
+  }
+
+  #longAscii(text: string): boolean {
+    const start = this.at
+    this.int(text.length)
+    const { buffer, byteOffset } = this.#reserve(text.length)
+    const { read } = encoder.encodeInto(
+      text,
+      new Uint8Array(buffer, byteOffset + this.at, text.length),
+    )
+    this.at = read === text.length ? this.at + read : start
+    return read === text.length
   }
 
   #unsigned(value: number): void {

@@ -4,11 +4,11 @@
  */
 import { jsonStartOf } from '../../../../../base/json-key.ts'
 import { copyOf, copyOfBytes } from '../../../../../base/deep-copy.ts'
-import { isReadOnlySerde, type Serde, textWriterOf } from '../../../../../base/serde.ts'
+import { isReadOnlySerde, type Serde } from '../../../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type BytesRecord, keyOrNone, type Present, type StreamRecord } from '../record.ts'
 import { toOperatorError } from '../topology-error.ts'
-import { utf8 } from '../../../../../base/bytes.ts'
+import { shortLivedBytesOf } from '../../../../../base/short-lived-bytes.ts'
 
 /** A topic name with its key and value serdes. The SDK's topic handles have this type. */
 export interface Topic<K, V> {
@@ -32,14 +32,6 @@ export interface TopicSink<K, V> {
 
 /** A timestamp extractor: returns the event time to use instead of the record's timestamp. */
 export type TimestampOf<K, V> = (value: V, record: StreamRecord<K | undefined, V>) => number
-
-const slabBytes = 64 * 1024
-/** `utf8` is faster for a shorter text. */
-const sharedLengthMin = 49
-const sharedLengthMax = 4096
-const encoder = new TextEncoder()
-let slab = new ArrayBuffer(0)
-let usedBytes = slabBytes
 
 /**
  * The source operator. The serde never sees a null key. It does see a null value, unless `isTable` is set: the record
@@ -185,7 +177,8 @@ export function writeTopic<K, V>(
           topic: topic.name,
           serdes: topic,
           key: own === undefined ? undefined : topic.key.serialize(own),
-          value: value === undefined ? undefined : outputBytesOf(topic.value, value as Present<V>),
+          value:
+            value === undefined ? undefined : shortLivedBytesOf(topic.value, value as Present<V>),
           timestampMs,
           headers,
           partition: partitionOf?.(value),
@@ -195,25 +188,4 @@ export function writeTopic<K, V>(
         throw toOperatorError(name, 'write', error)
       }
     }
-}
-
-/**
- * Serializes the values of output records. V8 allocates a byte array of more than 64 bytes outside its heap, which costs
- * more than most operators do. These bytes live only until the producer has copied them, so texts share larger buffers.
- */
-export function outputBytesOf<T>(
-  serde: Pick<Serde<T>, 'serialize'>,
-  value: T,
-): Uint8Array | undefined {
-  const text = textWriterOf(serde)?.(value)
-  if (text === undefined) return serde.serialize(value)
-  if (text.length < sharedLengthMin || text.length > sharedLengthMax) return utf8(text)
-  if (usedBytes + text.length > slabBytes) {
-    slab = new ArrayBuffer(slabBytes)
-    usedBytes = 0
-  }
-  const bytes = new Uint8Array(slab, usedBytes, text.length)
-  if (encoder.encodeInto(text, bytes).read < text.length) return utf8(text) // it is not ASCII
-  usedBytes += text.length
-  return bytes
 }

@@ -1,0 +1,38 @@
+/**
+ * Serializes keys and values whose bytes live only until a producer has copied them into a batch. V8 allocates a byte
+ * array of more than 64 bytes outside its heap, which costs more than the rest of a send. So texts share larger buffers.
+ */
+import { utf8 } from './bytes.ts'
+import { type Serde, textWriterOf } from './serde.ts'
+
+const slabBytes = 128 * 1024
+/** `utf8` is faster for a shorter text. */
+const sharedLengthMin = 49
+const sharedLengthMax = 16 * 1024
+/** The most bytes that UTF-8 needs for one UTF-16 code unit. */
+const unitBytesMax = 3
+const encoder = new TextEncoder()
+let slab = new ArrayBuffer(0)
+let usedBytes = slabBytes
+
+/** Returns the bytes of `serde.serialize(value)`. They are never overwritten, but may keep a shared buffer alive. */
+export function shortLivedBytesOf<T>(
+  serde: Pick<Serde<T>, 'serialize'>,
+  value: T,
+): Uint8Array | undefined {
+  const text = textWriterOf(serde)?.(value)
+  if (text === undefined) return serde.serialize(value)
+  if (text.length < sharedLengthMin || text.length > sharedLengthMax) return utf8(text)
+  if (usedBytes + text.length * unitBytesMax > slabBytes) {
+    slab = new ArrayBuffer(slabBytes)
+    usedBytes = 0
+  }
+  // Most texts are ASCII, and then the view that is written to is also the result.
+  const at = usedBytes
+  const ascii = new Uint8Array(slab, at, text.length)
+  const { read, written } = encoder.encodeInto(text, ascii)
+  usedBytes += written
+  if (read === text.length) return ascii
+  usedBytes += encoder.encodeInto(text.slice(read), new Uint8Array(slab, usedBytes)).written
+  return new Uint8Array(slab, at, usedBytes - at)
+}
