@@ -168,7 +168,7 @@ test('the same records are acquired as in the model, for any keys, acknowledgeme
       let share = new SharePartition(initialShare(0), context())
       const saved = () => decodeShare(encodeShare(share.saved(model.nowMs, model.nowMs)))
       for (const one of all) {
-        share.setOrder({ concurrency, lookaheadCount: 100 })
+        share.setKeyLimits({ concurrency, isOrdered: true, lookaheadCount: 100 })
         if (one.act === 'take')
           expect(take(share, one, keys, rules())).toEqual(model.take(one, keys, concurrency))
         else if (one.act === 'say') {
@@ -204,7 +204,7 @@ const worker: Holder = { memberId: 'ann', isWorker: true, lockMs: 60_000, connec
 /** A share-partition that has indexed 2,000 records with keys in rotation, and has delivered the first of each key. */
 function delivering(keyCount: number, holder = worker): SharePartition {
   const share = new SharePartition(initialShare(0), { nowMs: 0, wallMs: 0, logEndOffset: 9999 })
-  share.setOrder({ concurrency: 1, lookaheadCount: 20_000 })
+  share.setKeyLimits({ concurrency: 1, isOrdered: true, lookaheadCount: 20_000 })
   const read = { first: offset(0), last: offset(1999) }
   const offsets = [...offsetsOf(read)]
   share.order?.index({ ...read, offsets, hashes: offsets.map((at) => at % keyCount) }, 0)

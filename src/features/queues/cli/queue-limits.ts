@@ -13,6 +13,7 @@ interface LimitFlags {
   readonly concurrency?: string
   readonly rate?: string
   readonly keyConcurrency?: string
+  readonly keyRate?: string
 }
 
 const unitsMs: Readonly<Record<string, number>> = {
@@ -29,7 +30,7 @@ Without options, shows the limits. A limit that is not named stays as it is, and
 Examples:
   sluice queue limits resize
   sluice queue limits resize --concurrency 10 --rate 100/1m
-  sluice queue limits resize --key-concurrency 1 --rate off`
+  sluice queue limits resize --key-concurrency 5 --key-rate 10/1s --rate off`
 
 export function addLimitCommands(queue: Command): void {
   queue
@@ -48,7 +49,7 @@ export function addLimitCommands(queue: Command): void {
     })
   queue
     .command('limits <group>')
-    .description('Show or set the concurrency, rate limit and order per key of a share group')
+    .description('Show or set the concurrency and rate limits of a share group and of its keys')
     .option('--concurrency <n>', 'maximum number of jobs that all workers hold at once')
     .option(
       '--rate <n/period>',
@@ -56,7 +57,11 @@ export function addLimitCommands(queue: Command): void {
     )
     .option(
       '--key-concurrency <n>',
-      'maximum number of jobs of one key at once; 1 keeps their order',
+      'maximum number of jobs of one key at once; 1 keeps their order, unless the queue has keyBy',
+    )
+    .option(
+      '--key-rate <n/period>',
+      'maximum number of attempts of one key that start in any period',
     )
     .addHelpText('after', help)
     .action(async (group: string, flags: LimitFlags, command: Command) => {
@@ -84,8 +89,9 @@ async function change(
     }
   })
   const { isPaused, concurrency = null, rateLimit = null, keyConcurrency = null } = limits
+  const { keyRateLimit = null } = limits
   shell.printResult(
-    { group, isPaused, concurrency, rateLimit, keyConcurrency },
+    { group, isPaused, concurrency, rateLimit, keyConcurrency, keyRateLimit },
     textOf(group, limits),
   )
   if (!isKnown)
@@ -97,25 +103,27 @@ async function change(
 
 function textOf(
   group: string,
-  { isPaused, concurrency, rateLimit, keyConcurrency }: QueueLimits,
+  { isPaused, concurrency, rateLimit, keyConcurrency, keyRateLimit }: QueueLimits,
 ): string {
-  const rate = rateLimit && `${rateLimit.max} in ${rateLimit.intervalMs} ms`
-  return `Group ${group} is ${isPaused ? 'paused' : 'not paused'}. Concurrency: ${concurrency ?? 'off'}. Rate limit: ${rate ?? 'off'}. Concurrency per key: ${keyConcurrency ?? 'off'}.`
+  const rateText = (rate: QueueLimits['rateLimit']): string =>
+    rate ? `${rate.max} in ${rate.intervalMs} ms` : 'off'
+  return `Group ${group} is ${isPaused ? 'paused' : 'not paused'}. Concurrency: ${concurrency ?? 'off'}. Rate limit: ${rateText(rateLimit)}. Concurrency per key: ${keyConcurrency ?? 'off'}. Rate limit per key: ${rateText(keyRateLimit)}.`
 }
 
-function changesOf({ concurrency, rate, keyConcurrency }: LimitFlags): QueueLimitChanges {
+function changesOf({ concurrency, rate, keyConcurrency, keyRate }: LimitFlags): QueueLimitChanges {
   const countOf = (what: string, text: string | undefined): number | null | undefined => {
     if (text === undefined) return undefined
     return text === 'off' ? null : parseInteger(text, { what, min: 1 })
   }
   return {
     concurrency: countOf('--concurrency', concurrency),
-    rateLimit: rate === undefined ? undefined : rateOf(rate),
+    rateLimit: rate === undefined ? undefined : rateOf('--rate', rate),
+    keyRateLimit: keyRate === undefined ? undefined : rateOf('--key-rate', keyRate),
     keyConcurrency: countOf('--key-concurrency', keyConcurrency),
   }
 }
 
-function rateOf(text: string): NonNullable<QueueLimits['rateLimit']> | null {
+function rateOf(flag: string, text: string): NonNullable<QueueLimits['rateLimit']> | null {
   if (text === 'off') return null
   const [, max, count = '1', unit = ''] =
     /^([1-9]\d{0,9})\/([1-9]\d{0,8})?(ms|s|m|h|d)$/.exec(text) ?? []
@@ -123,7 +131,7 @@ function rateOf(text: string): NonNullable<QueueLimits['rateLimit']> | null {
   if (unitMs === undefined)
     throw new CommandError(
       'USAGE',
-      `--rate takes a count and a period in ms, s, m, h or d, such as 100/1m, or off, not '${text}'.`,
+      `${flag} takes a count and a period in ms, s, m, h or d, such as 100/1m, or off, not '${text}'.`,
     )
   return { max: Number(max), intervalMs: Number(count) * unitMs }
 }

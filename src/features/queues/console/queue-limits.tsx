@@ -10,9 +10,10 @@ export function QueueLimits({ group }: { readonly group: string }): VNode {
   return (
     <Loaded result={useQuery('GET /groups/{group}/limits', { name: group })}>
       {(limits) => {
-        const { isPaused, concurrency, rateLimit, keyConcurrency } = limits
+        const { isPaused, concurrency, rateLimit, keyConcurrency, keyRateLimit } = limits
         const verb = isPaused ? 'Resume' : 'Pause'
-        const perKey = keyConcurrency === 1 ? '1, in order' : count(keyConcurrency)
+        const perKey =
+          keyConcurrency === 1 && limits.keyOrdered ? '1, in order' : count(keyConcurrency)
         return (
           <>
             {isPaused && (
@@ -24,15 +25,13 @@ export function QueueLimits({ group }: { readonly group: string }): VNode {
                   Concurrency <b>{concurrency === null ? 'no limit' : count(concurrency)}</b>
                 </li>
                 <li>
-                  Rate{' '}
-                  <b>
-                    {rateLimit === null
-                      ? 'no limit'
-                      : `${count(rateLimit.max)} per ${interval(rateLimit.intervalMs)}`}
-                  </b>
+                  Rate <b>{rateText(rateLimit)}</b>
                 </li>
                 <li>
                   Per key <b>{keyConcurrency === null ? 'no limit' : perKey}</b>
+                </li>
+                <li>
+                  Rate per key <b>{rateText(keyRateLimit)}</b>
                 </li>
               </ul>
               <span class="actions">
@@ -51,6 +50,10 @@ export function QueueLimits({ group }: { readonly group: string }): VNode {
   )
 }
 
+function rateText(rate: QueueLimitsView['rateLimit']): string {
+  return rate === null ? 'no limit' : `${count(rate.max)} per ${interval(rate.intervalMs)}`
+}
+
 function SetLimits({
   group,
   limits,
@@ -61,6 +64,10 @@ function SetLimits({
   const field = (label: string, value: number | null = null) =>
     ({ label, is: 'number', value: String(value ?? ''), hint: 'No limit' }) as const
   const numberOf = (text: string): number | null => numberField('value', text).value ?? null
+  const rateOf = (maxText: string, intervalText: string): QueueLimitsView['rateLimit'] => {
+    const max = numberOf(maxText)
+    return max === null ? null : { max, intervalMs: numberOf(intervalText) ?? 1000 }
+  }
   return (
     <ChangeButton
       title="Set limits"
@@ -75,19 +82,26 @@ function SetLimits({
           isShown: (values) => values['max'] !== '',
         },
         keyConcurrency: field(
-          'Per key: jobs of one key at once. 1 keeps their order',
+          `Per key: jobs of one key at once${limits.keyOrdered ? '. 1 keeps their order' : ''}`,
           limits.keyConcurrency,
         ),
+        keyMax: field('Attempts of one key that start in any period', limits.keyRateLimit?.max),
+        keyIntervalMs: {
+          label: 'Milliseconds in the period of a key',
+          is: 'number',
+          value: String(limits.keyRateLimit?.intervalMs ?? 1000),
+          isShown: (values) => values['keyMax'] !== '',
+        },
       }}
       request={(values) => {
-        const max = numberOf(values.max)
+        const keyRateLimit = rateOf(values.keyMax, values.keyIntervalMs)
         return {
           name: group,
           input: {
             concurrency: numberOf(values.concurrency),
-            rateLimit:
-              max === null ? null : { max, intervalMs: numberOf(values.intervalMs) ?? 1000 },
+            rateLimit: rateOf(values.max, values.intervalMs),
             keyConcurrency: numberOf(values.keyConcurrency),
+            ...((keyRateLimit ?? limits.keyRateLimit) !== null && { keyRateLimit }),
           },
         }
       }}

@@ -1,12 +1,13 @@
 /** The controller's rules for the configs of queues, and for their internal topics. */
 import { type ControllerFeature } from '../../../cluster/controller/core/controller-feature.ts'
 import { type FactorKey } from '../../../cluster/controller/core/feature-rules.ts'
+import { requireLevel, safeDefaultsLevel } from '../../../cluster/metadata/core/features.ts'
 import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
 import { type ConfigRecord } from '../../../cluster/metadata/core/records/config.ts'
 import { groupResource } from '../../../config/settings/group-settings.ts'
 import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
 import { scheduledTopic, shareStateTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { definitionVersionOf, queueDefinitionKey } from './settings/queue-settings.ts'
+import { definitionVersionOf, keyLimitKeys, queueDefinitionKey } from './settings/queue-settings.ts'
 import { validateDeadLetterTopic } from './share-config.ts'
 
 const factorKeys = new Map<string, FactorKey>([
@@ -41,6 +42,8 @@ function rejectGroupChanges(
 ): Rejection | undefined {
   for (const { key, value } of changes) {
     if (value === undefined) continue
+    const tooOld = requireLevel(image, safeDefaultsLevel, key)
+    if (tooOld !== undefined && keyLimitKeys.includes(key)) return tooOld
     const conflict =
       key === queueDefinitionKey ? rejectDefinition(image, groupId, value) : undefined
     if (conflict !== undefined) return conflict

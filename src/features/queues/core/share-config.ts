@@ -1,4 +1,5 @@
 /** Interprets the configs of a share group. */
+import { type KeySettings } from './partition/availability.ts'
 import { type ConfigLayers, topicResource } from '../../../config/effective-config.ts'
 import { type GroupConfig } from '../../../config/settings/group-settings.ts'
 
@@ -25,4 +26,17 @@ export function validateDeadLetterTopic(layers: ConfigLayers, topic: string): st
   // Brokers write these records regardless of the group members' ACLs, so the topic's owner must opt in.
   if (layers.configs.get(topicResource(topic))?.[key] === 'true') return undefined
   return `There is no topic ${topic} that has ${key}=true.`
+}
+
+/** Undefined if the group has no limit per key. */
+export function keySettingsOf(config: GroupConfig): KeySettings | undefined {
+  const concurrency = config['sluice.share.key.concurrency']
+  const max = config['sluice.share.key.rate.max']
+  if (concurrency + max === 0) return undefined
+  return {
+    concurrency,
+    isOrdered: concurrency > 0 && config['sluice.share.key.ordered'],
+    rate: max === 0 ? undefined : { max, intervalMs: config['sluice.share.key.rate.interval.ms'] },
+    lookaheadCount: config['sluice.share.key.lookahead'],
+  }
 }

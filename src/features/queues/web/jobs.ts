@@ -106,15 +106,19 @@ export const jobHandlers = {
   'GET /groups/{group}/limits': async ({ access, name }) => {
     const limits = await access.client().admin.queues.limits(name)
     const { isPaused, concurrency = null, rateLimit = null, keyConcurrency = null } = limits
-    return { isPaused, concurrency, rateLimit, keyConcurrency }
+    const { keyRateLimit = null, keyOrdered = true } = limits
+    return { isPaused, concurrency, rateLimit, keyConcurrency, keyRateLimit, keyOrdered }
   },
 
   'PATCH /groups/{group}/limits': async ({ access, name: group, input }) => {
-    const { concurrency, rateLimit, keyConcurrency } = input
+    const { concurrency, rateLimit, keyConcurrency, keyRateLimit } = input
+    const rateFlag = (rate: typeof rateLimit): string | undefined =>
+      rate === null ? 'off' : rate && `${rate.max}/${rate.intervalMs}ms`
     await validateConfigs(access, group, configsOf(input))
     const flags = {
       concurrency: concurrency === null ? 'off' : concurrency,
-      rate: rateLimit === null ? 'off' : rateLimit && `${rateLimit.max}/${rateLimit.intervalMs}ms`,
+      rate: rateFlag(rateLimit),
+      'key-rate': rateFlag(keyRateLimit),
       'key-concurrency': keyConcurrency === null ? 'off' : keyConcurrency,
     }
     return {

@@ -14,6 +14,7 @@ import {
   type SharePartitionFetch,
 } from '../../core/api/share-groups.ts'
 import { groupConfig, type GroupConfig } from '../../../../config/settings/group-settings.ts'
+import { keySettingsOf } from '../../core/share-config.ts'
 import { parseStartRule } from '../../core/settings/share-settings.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
@@ -139,11 +140,11 @@ export class LeaderShareGroup {
   }
 
   /**
-   * Runs the reads of one fetch. With order per key, the next save waits for them: its acknowledgements have usually
+   * Runs the reads of one fetch. With limits per key, the next save waits for them: its acknowledgements have usually
    * unblocked these records, and a second save would list thousands of ranges again.
    */
   async read(work: () => Promise<void>): Promise<void> {
-    if (this.config()['sluice.share.key.concurrency'] === 0) return work()
+    if (keySettingsOf(this.config()) === undefined) return work()
     this.#readCount += 1
     try {
       await work()
@@ -296,7 +297,7 @@ export class LeaderShareGroup {
       const error = outcome.ok
         ? results?.[index]?.error
         : { code: outcome.code, message: outcome.message }
-      share.completeSave(save, error, grantedCounts?.[index], busyKeys?.[index]?.offsets)
+      share.completeSave(save, error, grantedCounts?.[index], busyKeys?.[index])
     }
     if (
       usesPermits &&

@@ -7,17 +7,17 @@ import { type Isolation } from '../../../../protocol/core/api/fetch.ts'
 import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
 import {
   type Acknowledgement,
+  type BusyKeys,
   type SaveShareStateRequest,
   type ShareFetchRequest,
   type SharePriority,
 } from '../../core/api/share-groups.ts'
 import { type GroupConfig } from '../../../../config/settings/group-settings.ts'
-import { releaseBackoffMs } from '../../core/share-config.ts'
+import { keySettingsOf, releaseBackoffMs } from '../../core/share-config.ts'
 import { type OrderedShare } from '../../core/health.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
 import { type Acquisition, type FetchBudget } from '../../core/partition/acquisition.ts'
 import { KeyLocks } from '../../core/partition/key-locks.ts'
-import { type OrderSettings } from '../../core/partition/ordered-availability.ts'
 import { PermitAllowance, type PermitRequest } from '../../core/partition/permit-allowance.ts'
 import { type GroupJobChanges, PendingJobChanges } from '../../core/partition/job-changes.ts'
 import { decodeShare, encodeShare, type SavedShare } from '../../core/partition/saved-share.ts'
@@ -132,7 +132,7 @@ export class LeaderSharePartition {
       logEndOffset: hosted.log.endOffset(),
     })
     this.jobs = new PendingJobChanges(this.state, claimed.jobs)
-    this.state.setOrder(orderOf(this.#config))
+    this.state.setKeyLimits(keySettingsOf(this.#config))
     this.#isQueue = saved.queue !== undefined
     this.keyLocks = new KeyLocks(this.state, saved.queue?.keyLocks ?? [])
     this.#reader = new ShareReader(deps, this)
@@ -162,16 +162,16 @@ export class LeaderSharePartition {
     this.#notify()
   }
 
-  /** The group's current settings. It first applies a changed order to `state`. */
+  /** The group's current settings. It first applies changed limits per key to `state`. */
   rules(): ShareRules {
     const config = this.#claimed.config()
     const concurrency = config['sluice.share.key.concurrency']
-    if (config !== this.#config) this.state.setOrder(orderOf(config))
+    if (config !== this.#config) this.state.setKeyLimits(keySettingsOf(config))
     this.#config = config
     return {
       nowMs: this.#stateClock.nowMs(),
       isExclusive: concurrency > 0 || config['sluice.share.concurrency'] > 0,
-      countsStarts: config['sluice.share.rate.max'] > 0,
+      countsStarts: config['sluice.share.rate.max'] + config['sluice.share.key.rate.max'] > 0,
       openCountMax: config['share.partition.max.record.locks'],
       deliveryCountMax: config['share.delivery.count.limit'],
       releaseWaitMs: (deliveryCount) => releaseBackoffMs(config, deliveryCount),
@@ -199,16 +199,19 @@ export class LeaderSharePartition {
   #markQueue(isWorker: boolean): void {
     const config = this.#claimed.config()
     const hasLimits =
-      config['sluice.share.paused'] || this.needsPermits() || orderOf(config) !== undefined
+      config['sluice.share.paused'] || this.needsPermits() || keySettingsOf(config) !== undefined
     this.#isQueue = isWorker || hasLimits
     if (this.#isQueue) this.state.touch()
   }
 
   /** Identifies the queue in key locks. Undefined if records need none. */
   queueHash(): number | undefined {
-    return this.#isQueue
-      ? queueHashOf(this.#deps.metadata.current(), this.hosted.topicName)
-      : undefined
+    const { byKey, order } = this.state
+    if (byKey === undefined || !this.#isQueue) return undefined
+    // Without order, a job may continue in a retry topic of any name, so all topics of the group share their keys.
+    if (!byKey.settings.isOrdered) return 0
+    const hash = queueHashOf(this.#deps.metadata.current(), this.hosted.topicName)
+    return hash ?? (order === undefined ? 0 : undefined)
   }
 
   /** Must be called after every outside change to `state`. */
@@ -262,20 +265,22 @@ export class LeaderSharePartition {
     return { code: 'POLICY_VIOLATION', message }
   }
 
-  /** Returns undefined unless the group is ordered by key. */
+  /** Returns undefined unless the group has limits per key. */
   orderedShare(): OrderedShare | undefined {
     const { groupId, hosted, state } = this
     const rules = this.rules()
-    const order = this.isOwned() ? state.order : undefined
-    if (order === undefined) return undefined
+    const byKey = this.isOwned() ? state.byKey : undefined
+    if (byKey === undefined) return undefined
+    const unlocked = { ...rules, openCountMax: Infinity }
     const isStarved =
-      order.firstUnindexed() < hosted.state.highWatermark() &&
-      state.next(0, { ...rules, openCountMax: Infinity }) === undefined
-    const isFull = order.isLookaheadFull()
+      byKey.firstUnindexed() < hosted.state.highWatermark() &&
+      state.next(0, unlocked) === undefined &&
+      !state.hasReserve(unlocked)
+    const isFull = byKey.isLookaheadFull()
     const isStalled = isStarved && isFull
-    const isPaused = isStarved && !isFull && order.keys.isHeldUp(rules.nowMs)
+    const isPaused = isStarved && !isFull && state.order?.keys.isHeldUp(rules.nowMs) === true
     const { topicName: topic, partition } = hosted
-    return { groupId, topic, partition, blockedCount: order.keys.blockedCount, isStalled, isPaused }
+    return { groupId, topic, partition, blockedCount: byKey.blockedCount, isStalled, isPaused }
   }
 
   /** Acquires the available records. The caller must wait until the change is saved before it responds. */
@@ -309,10 +314,9 @@ export class LeaderSharePartition {
     this.#confirmedAtMs = clock.nowMs()
     const isUnchanged = this.state.version === this.#savedVersion
     const permits = this.#requestPermits()
-    const { stored: keyLocks, requested: locks } = this.keyLocks.beginSave(clock.nowMs())
+    const { stored: keyLocks, keyRequests } = this.keyLocks.beginSave(clock.nowMs())
     const saved = this.state.saved(this.#stateClock.nowMs(), clock.wallMs())
     const state = encodeShare(this.#isQueue ? { ...saved, queue: { keyLocks } } : saved)
-    const { concurrency = 1 } = this.state.order?.settings ?? {}
     const { claimId } = this.#claimed
     return {
       topicId,
@@ -323,7 +327,7 @@ export class LeaderSharePartition {
       ...permits,
       ...(isUnchanged && { isUnchanged }),
       ...(this.#priority && { priority: this.#priority }),
-      ...(locks.length > 0 && { keyRequests: { concurrency, locks } }),
+      ...(keyRequests && { keyRequests }),
       ...this.jobs.beginSave(),
     }
   }
@@ -332,16 +336,16 @@ export class LeaderSharePartition {
     save: Save,
     error: ItemError | undefined,
     grantedCount = 0,
-    busyOffsets: readonly number[] = [],
+    busyKeys: BusyKeys = { offsets: [] },
   ): void {
     const { sequence, keptPermitCount, wantedPermitCount = 0 } = save
     this.#failure = error
+    const nowMs = this.#deps.ports.clock.nowMs()
     if (error === undefined && keptPermitCount !== undefined) {
-      const nowMs = this.#deps.ports.clock.nowMs()
       this.permits.completeSave({ keptPermitCount, wantedPermitCount }, grantedCount, nowMs)
       if (grantedCount > 0) this.#notify()
     }
-    if (error === undefined && this.keyLocks.completeSave(busyOffsets)) this.#notify()
+    if (error === undefined && this.keyLocks.completeSave(busyKeys, nowMs)) this.#notify()
     if (error === undefined) this.jobs.completeSave(save.jobs, sequence)
     if (error === undefined) this.#savedVersion = Math.max(this.#savedVersion, sequence)
     else if (error.code === 'FENCED_LEADER_EPOCH') this.end()
@@ -462,13 +466,6 @@ export class LeaderSharePartition {
     const reason = `Share group ${groupId} discarded ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, set errors.deadletterqueue.topic.name on the group.`
     this.#deps.ports.telemetry.log('warn', 'share-records-discarded', { groupId, reason })
   }
-}
-
-function orderOf(config: GroupConfig): OrderSettings | undefined {
-  const concurrency = config['sluice.share.key.concurrency']
-  return concurrency === 0
-    ? undefined
-    : { concurrency, lookaheadCount: config['sluice.share.key.lookahead'] }
 }
 
 /**

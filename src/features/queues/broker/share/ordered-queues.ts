@@ -5,7 +5,7 @@ import {
   type GroupConfig,
   groupResourcePrefix,
 } from '../../../../config/settings/group-settings.ts'
-import { queueLimitsOf } from '../../core/settings/queue-settings.ts'
+import { keepsKeyOrder, queueLimitsOf } from '../../core/settings/queue-settings.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
 import { type ShareBacklogs } from './share-backlogs.ts'
@@ -43,7 +43,7 @@ export async function orderedReadersOf(
   const image = metadata.current()
   const topicId = image.topicIds.get(topic)
   const groupIds = [...image.configs.entries()].flatMap(([resource, values]) =>
-    resource.startsWith(groupResourcePrefix) && queueLimitsOf(values).keyConcurrency !== undefined
+    resource.startsWith(groupResourcePrefix) && keepsKeyOrder(queueLimitsOf(values))
       ? resource.slice(groupResourcePrefix.length)
       : [],
   )

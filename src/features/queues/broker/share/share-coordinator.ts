@@ -172,12 +172,14 @@ export class ShareCoordinator {
     if (request.partitions.every(({ keyRequests }) => keyRequests === undefined))
       return { ...decision, records }
     const now = this.#permitContext()
-    const busyKeys = this.#keys.decide(
-      this.#permits.liveStates(states, request.groupId, now),
+    const live = this.#permits.liveStates(states, request.groupId, now)
+    const { busyKeys, records: starts } = this.#keys.decide(
+      { states: live, table: states.keyStarts },
       request,
-      now.nowMs,
+      now,
     )
-    return { ...decision, records, reply: (at) => ({ ...decision.reply(at), busyKeys }) }
+    const reply: typeof decision.reply = (at) => ({ ...decision.reply(at), busyKeys })
+    return { ...decision, records: [...records, ...starts], reply }
   }
 
   #jobContext(): JobContext {
@@ -369,12 +371,13 @@ export class ShareCoordinator {
     }
   }
 
-  /** Removes expired job statuses, with their results. */
+  /** Removes expired job statuses with their results, and the starts of idle keys. */
   async sweepJobs(): Promise<void> {
     const { ports, time } = this.#deps
     const { wallMs } = time.now()
     const sweep = (states: ShareStateMachine): Decision<ShareCoordinatorRecord, boolean> => {
-      const records = planJobSweep(states, wallMs)
+      const starts = this.#keys.rates.planSweep(states.keyStarts, momentOf(ports.clock))
+      const records = [...planJobSweep(states, wallMs), ...starts]
       return decided(records, records.length > 0)
     }
     for (const shard of this.#coordinator.loadedShards()) {

@@ -120,7 +120,7 @@ export class SharePartitionManager {
     }
   }
 
-  /** The loaded share-partitions of groups that are ordered by key. */
+  /** The loaded share-partitions of groups with limits per key. */
   orderedShares(): readonly OrderedShare[] {
     return [...this.#groups.values()].flatMap((group) =>
       group.shares().flatMap((share) => share.orderedShare() ?? []),
@@ -419,7 +419,7 @@ function responseOf(
     if (acquisition.acquired.length === 0) acquisition = undefined
   }
   const rules = acquisition && share?.rules()
-  const order = acquisition && share?.state.order
+  const byKey = acquisition && share?.state.byKey
   if (share && acquisition && rules?.countsStarts === true && !holder.isWorker) {
     // Kafka's share consumers cannot report a start, so their deliveries count from now.
     for (const range of acquisition.acquired)
@@ -436,11 +436,11 @@ function responseOf(
   const forWorker = holder.isWorker && {
     ...ofTopic,
     ...(discarded.length > 0 && { discarded }),
-    ...(order && { isOrdered: true as const }),
+    ...(byKey?.settings.isOrdered === true && { isOrdered: true as const }),
     ...(rules?.countsStarts === true && { reportsStarts: true as const }),
   }
   const fetched = { topicId, partition, ...errors, lost, acquired, records, ...forWorker }
-  return [order && request.worker?.unpacks === true ? packAcquired(fetched) : fetched]
+  return [byKey && request.worker?.unpacks === true ? packAcquired(fetched) : fetched]
 }
 
 function hasDiscard({ acknowledgements }: SharePartitionFetch): boolean {

@@ -48,11 +48,6 @@ type ReadResult = { readonly error?: ItemError } | undefined
 /** The most reads of records, and of keys, per partition and request. Records to redeliver may lie far apart. */
 const readCountMax = 16
 
-/**
- * The most records whose keys one read indexes. The lookahead can be exceeded by this many. The share of blocked records
- * grows with the number read, and each blocked record splits a range.
- */
-const keyReadCountMax = 512
 const keyReadBytesMax = 1_048_576
 /** No further batch is opened once this many bytes are decompressed. */
 const inflatedBytesMax = 16 * 1_048_576
@@ -75,7 +70,10 @@ export class ShareReader {
 
   /** Whether records could be acquired, given permits. */
   hasRecords(isolation: Isolation): boolean {
-    return this.#next(0, isolation, this.#share.rules()) !== undefined
+    const share = this.#share
+    const rules = share.rules()
+    if (share.isDelivering() && share.state.hasReserve(rules)) return true
+    return this.#next(0, isolation, rules) !== undefined
   }
 
   /** Whether keys should be read. */
@@ -92,7 +90,7 @@ export class ShareReader {
     return this.#lock.run(async () => {
       const acquisition = new Acquisition(this.#share.state, budget)
       this.isReading = true
-      const indexed = this.#share.state.order && (await this.#index(call))
+      const indexed = this.#share.state.byKey && (await this.#index(call))
       this.#limitTurns(call)
       let error = indexed?.error
       for (let count = 0; count < readCountMax && hasBudget(budget); count++) {
@@ -112,7 +110,10 @@ export class ShareReader {
   #limitTurns({ budget, isolation }: ReadCall): void {
     const share = this.#share
     const count = Math.min(budget.remainingCount, share.permitCount())
-    this.#turnLimit ??= share.state.order?.turnLimit(count, share.endOf(isolation), share.rules())
+    if (this.#turnLimit && this.#next(0, isolation, this.#rules()) === undefined)
+      this.#turnLimit = undefined
+    if (count > 0)
+      this.#turnLimit ??= share.state.byKey?.turnLimit(count, share.endOf(isolation), share.rules())
   }
 
   async #acquireFrom(
@@ -128,7 +129,7 @@ export class ShareReader {
     const fetched = await readRecords(this.#deps, share, { from, bytesMax, isolation }, context)
     if (fetched === undefined || !share.isOwned()) return undefined
     const [countBefore, rules] = [acquisition.count, this.#rules()]
-    const queueHash = share.state.order && share.queueHash()
+    const queueHash = share.queueHash()
     if (queueHash !== undefined) acquisition.claimKey = (at) => share.keyLocks.claim(at, queueHash)
     acquisition.permitCount = share.permitCount()
     acquisition.add(fetched, from, rules)
@@ -162,9 +163,10 @@ export class ShareReader {
   }
 
   #nextToIndex(isolation: Isolation): Offset | undefined {
-    const { order } = this.#share.state
-    const from = this.#ifReadable(order?.firstUnindexed(), isolation)
-    return from !== undefined && order?.wantsKeys(this.#share.rules()) === true ? from : undefined
+    const share = this.#share
+    const { byKey } = share.state
+    if (byKey === undefined || !share.isDelivering()) return undefined
+    return this.#ifReadable(byKey.nextToIndex(share.endOf(isolation), share.rules()), isolation)
   }
 
   #ifReadable(at: number | undefined, isolation: Isolation): Offset | undefined {
@@ -186,7 +188,7 @@ export class ShareReader {
 }
 
 /**
- * Reads the keys of records for a share group that is ordered by key. The compressor works off the event loop. Reads
+ * Reads the keys of records for a share group with limits per key. The compressor works off the event loop. Reads
  * once from `from`, and indexes the keys. Returns undefined if it has read nothing.
  */
 async function indexKeys(
@@ -196,7 +198,8 @@ async function indexKeys(
   context: RequestContext,
 ): Promise<{ readonly error?: ItemError } | undefined> {
   const { from, isolation, recordBytes } = query
-  const countMax = Math.min(keyReadCountMax, share.state.order?.settings.lookaheadCount ?? 1)
+  const { keyReadCountMax = 1, settings } = share.state.byKey ?? {}
+  const countMax = Math.min(keyReadCountMax, settings?.lookaheadCount ?? 1)
   const bytesMax = Math.min(keyReadBytesMax, countMax * recordBytes)
   const fetched = await readRecords(deps, share, { from, bytesMax, isolation }, context)
   if (fetched === undefined) return undefined
@@ -204,7 +207,7 @@ async function indexKeys(
   if (!share.isOwned()) return undefined
   keys.last = Math.max(keys.last, (fetched.goneBefore ?? 0) - 1)
   const { nowMs } = share.rules()
-  share.state.order?.index(keys, nowMs)
+  share.state.byKey?.index(keys, nowMs)
   return error === undefined || keys.last >= from ? fetched : { error }
 }
 
@@ -229,7 +232,7 @@ async function readKeys(
       }
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError || cause instanceof StorageFault)) throw cause
-      const message = `The keys of the batch at offset ${baseOffset(batch, 0)} cannot be read, and the group is ordered by key: ${cause.message}`
+      const message = `The keys of the batch at offset ${baseOffset(batch, 0)} cannot be read, and the group has an order or limits per key: ${cause.message}`
       return { keys, error: { code: 'CORRUPT_MESSAGE', message } }
     }
     if (remainingCount > 0) keys.last = Math.max(keys.last, lastOffset(batch, 0))

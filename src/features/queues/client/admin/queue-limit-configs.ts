@@ -2,6 +2,7 @@
 import { commandLine } from '../../../../base/command-line.ts'
 import { type ConfigResource } from '../../../../protocol/core/api/cluster-admin.ts'
 import {
+  type NumericLimitKey,
   type QueueLimits,
   queueLimitSettings,
   queueLimitsOf,
@@ -26,7 +27,13 @@ export interface QueueLimitChanges {
   readonly rateLimit?: { readonly max: number; readonly intervalMs: number } | null | undefined
   /** Maximum number of jobs of one key that run or wait for a retry, up to 10,000. With 1, they run in order. */
   readonly keyConcurrency?: number | null | undefined
+  /** With false, a job that waits for a retry does not count toward `keyConcurrency`, and keys have no order. Default true. */
+  readonly keyOrdered?: boolean | null | undefined
+  /** At most `max` attempts of one key start within any period of `intervalMs`, which is at most one day. */
+  readonly keyRateLimit?: { readonly max: number; readonly intervalMs: number } | null | undefined
 }
+
+const limitNames = ['concurrency', 'rateLimit', 'keyConcurrency', 'keyOrdered', 'keyRateLimit']
 
 type LimitKey = keyof typeof queueLimitSettings
 /** A key whose value is undefined is unset. */
@@ -41,31 +48,38 @@ const concurrencyMax = 16
 
 /** Throws `INVALID_ARGUMENT`. */
 export function configsOf(changes: QueueLimitChanges): LimitConfigs {
-  checkFields('queues.setLimits', changes, ['concurrency', 'rateLimit', 'keyConcurrency'])
-  const { concurrency, rateLimit, keyConcurrency } = changes
+  checkFields('queues.setLimits', changes, limitNames)
+  const { concurrency, rateLimit, keyConcurrency, keyRateLimit, keyOrdered } = changes
   const configs: LimitConfigs = {}
-  const set = (
-    name: string,
-    key: Exclude<LimitKey, 'sluice.share.paused'>,
-    value: number | null,
-  ): void => {
+  const set = (name: string, key: NumericLimitKey, value: number | null): void => {
     const { max } = queueLimitSettings[key]
     checkCount(name, value ?? undefined)
     if (value !== null && value > max)
       rejectOption(`${name} is ${value}, it must be at most ${max}`)
     configs[key] = value === null ? undefined : String(value)
   }
+  const setRate = (
+    name: string,
+    prefix: 'sluice.share.rate' | 'sluice.share.key.rate',
+    rate: NonNullable<QueueLimits['rateLimit']> | null,
+  ): void => {
+    if (rate !== null) checkFields(name, rate, ['max', 'intervalMs'])
+    const given: Partial<Record<'max' | 'intervalMs', number | null>> = rate ?? {}
+    const { max = null, intervalMs = null } = given
+    if (rate !== null && (max === null || intervalMs === null))
+      rejectOption(`${name} needs both of its fields, as in { max: 10, intervalMs: 1000 }`)
+    set(`${name}.max`, `${prefix}.max`, max)
+    set(`${name}.intervalMs`, `${prefix}.interval.ms`, intervalMs)
+  }
   if (concurrency !== undefined) set('concurrency', 'sluice.share.concurrency', concurrency)
   if (keyConcurrency !== undefined)
     set('keyConcurrency', 'sluice.share.key.concurrency', keyConcurrency)
-  if (rateLimit === undefined) return configs
-  if (rateLimit !== null) checkFields('rateLimit', rateLimit, ['max', 'intervalMs'])
-  const given: Partial<Record<'max' | 'intervalMs', number | null>> = rateLimit ?? {}
-  const { max = null, intervalMs = null } = given
-  if (rateLimit !== null && (max === null || intervalMs === null))
-    rejectOption('rateLimit needs both of its fields, as in { max: 10, intervalMs: 1000 }')
-  set('rateLimit.max', 'sluice.share.rate.max', max)
-  set('rateLimit.intervalMs', 'sluice.share.rate.interval.ms', intervalMs)
+  if (rateLimit !== undefined) setRate('rateLimit', 'sluice.share.rate', rateLimit)
+  if (keyRateLimit !== undefined) setRate('keyRateLimit', 'sluice.share.key.rate', keyRateLimit)
+  if (typeof ((keyOrdered as unknown) ?? true) !== 'boolean')
+    rejectOption('keyOrdered must be true or false')
+  if (keyOrdered !== undefined)
+    configs['sluice.share.key.ordered'] = keyOrdered === false ? 'false' : undefined
   return configs
 }
 

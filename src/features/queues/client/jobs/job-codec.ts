@@ -44,8 +44,8 @@ const hints = {
   repeat: 'use schedule(name, { cron, value })',
   attempts: 'use client.jobs(name, { retry })',
   backoff: 'use client.jobs(name, { retry })',
-  key: 'use client.jobs(name, { orderBy })',
-  group: 'use client.jobs(name, { orderBy })',
+  key: 'use client.jobs(name, { orderBy }) or { keyBy }',
+  group: 'use client.jobs(name, { keyBy }) or { orderBy }',
   deduplicationWindowMs: 'use client.jobs(name, { deduplicationWindowMs })',
 }
 
@@ -55,11 +55,11 @@ export class JobCodec<T> {
   readonly workerVersion: number
   /** The headers of every job that this process adds. */
   readonly headers: readonly RecordHeader[] | undefined
-  readonly #orderBy: JobQueueOptions<T>['orderBy']
+  readonly #keyOf: JobQueueOptions<T>['orderBy']
   readonly #topics: ReadonlyMap<string, TopicHandle<string, T>>
   readonly #priorities: ReadonlyMap<string, string>
 
-  constructor(queue: DeclaredQueue, { orderBy, schema, version }: JobQueueOptions<T>) {
+  constructor(queue: DeclaredQueue, { orderBy, keyBy, schema, version }: JobQueueOptions<T>) {
     const own = topic(queue.name, { key: serde.string, value: serde.json<T>(schema) })
     const levels = Object.keys(queue.definition.priorities ?? { [normalPriority]: 1 })
     this.queue = queue
@@ -67,7 +67,7 @@ export class JobCodec<T> {
     this.workerVersion =
       version ?? (schema === undefined ? Math.max(1, queue.definition.version) : 1)
     this.headers = jobVersionHeaders(version)
-    this.#orderBy = orderBy
+    this.#keyOf = orderBy ?? keyBy
     this.#topics = new Map(levels.map((level) => [level, withPriority(own, level)]))
     this.#priorities = new Map(Array.from(this.#topics, ([level, { name }]) => [name, level]))
   }
@@ -82,19 +82,21 @@ export class JobCodec<T> {
     )
   }
 
-  /** Throws `INVALID_ARGUMENT` if an ordered queue would get a job without a key, which would have no order. */
+  /** Throws `INVALID_ARGUMENT` if a queue with keys would get a job without one, which would have no order and no limit. */
   keyOf(value: T): string | undefined {
     const { name, definition } = this.queue
-    if (definition.orderBy !== true) return undefined
-    if (this.#orderBy === undefined)
+    if ((definition.orderBy ?? definition.keyBy) !== true) return undefined
+    const [option, what] =
+      definition.orderBy === true ? ['orderBy', 'is ordered'] : ['keyBy', 'has limits per key']
+    if (this.#keyOf === undefined)
       rejectOption(
-        `queue ${name} is ordered: to add jobs, pass its options to client.jobs, including orderBy`,
+        `queue ${name} ${what}: to add jobs, pass its options to client.jobs, including ${option}`,
       )
-    const key: unknown = this.#orderBy(value) // untyped callers may return anything
+    const key: unknown = this.#keyOf(value) // untyped callers may return anything
     if (typeof key === 'string' || (typeof key === 'number' && Number.isFinite(key)))
       return String(key)
     return rejectOption(
-      `orderBy of queue ${name} must return a string or a number, not ${shownNumber(key)}`,
+      `${option} of queue ${name} must return a string or a number, not ${shownNumber(key)}`,
     )
   }
 

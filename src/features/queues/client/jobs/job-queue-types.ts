@@ -23,6 +23,12 @@ export interface JobQueueOptions<T = unknown> extends CallOptions {
   readonly version?: number | undefined
   /** Returns a job's key. The jobs of one key run one at a time, and in order within a priority level. Default: no order. */
   readonly orderBy?: ((value: T) => string | number) | undefined
+  /** Returns a job's key, such as its tenant, for `keyConcurrency` and `keyRateLimit`. Keys take turns, and have no order. Default: none. */
+  readonly keyBy?: ((value: T) => string | number) | undefined
+  /** With `keyBy`: maximum number of jobs of one key that all workers together hold at once, up to 10,000. Default: no limit. */
+  readonly keyConcurrency?: number | undefined
+  /** With `keyBy` or `orderBy`: all workers together start at most `max` attempts of one key within any period of `intervalMs`. Default: no limit. */
+  readonly keyRateLimit?: { readonly max: number; readonly intervalMs: number } | undefined
   /** The weight of each priority level, such as `{ high: 10, normal: 1 }`. Default: only `normal`. */
   readonly priorities?: Readonly<Record<string, number>> | undefined
   /** Maximum number of jobs that all workers together hold at once. Default: no limit. */
@@ -97,7 +103,7 @@ export interface JobDetails<T, R> extends Pick<
 > {
   /** The job's priority level. */
   readonly priority: string
-  /** What `orderBy` returned for the job. */
+  /** What `orderBy` or `keyBy` returned for the job. */
   readonly key?: string
   /** The whole value. Absent if it is no longer stored, or is invalid. */
   readonly value?: T

@@ -186,7 +186,11 @@ export class QueueDeclarer {
         `Version ${declared.version} of queue ${name} replaces limits that an operator has set: ${differencesOf(after, actual, replaced)}.`,
       )
     if (declared.version === storedVersion) return undefined
-    return { ...after, ...Object.fromEntries(kept.map((one) => [one, undefined])) }
+    // A controller of 0.5.0 does not know these configs, so they are not unset needlessly.
+    const unused = (['keyOrdered', 'keyRateLimit'] as const).filter(
+      (one) => after[one] === null && actual[one] === undefined,
+    )
+    return { ...after, ...Object.fromEntries([...kept, ...unused].map((one) => [one, undefined])) }
   }
 
   /** Creates what is missing, and returns the weights of all levels. */

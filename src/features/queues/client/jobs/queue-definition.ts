@@ -11,6 +11,9 @@ import { type JobQueueOptions } from './job-queue-types.ts'
 
 const sharedNames = [
   'orderBy',
+  'keyBy',
+  'keyConcurrency',
+  'keyRateLimit',
   'priorities',
   'concurrency',
   'rateLimit',
@@ -23,10 +26,11 @@ const sharedNames = [
 /** Stored as JSON, so its field names must not change. */
 export interface QueueDefinition extends Pick<
   JobQueueOptions,
-  Exclude<(typeof sharedNames)[number], 'orderBy'>
+  Exclude<(typeof sharedNames)[number], 'orderBy' | 'keyBy'>
 > {
   readonly version: number
   readonly orderBy?: true | undefined
+  readonly keyBy?: true | undefined
 }
 
 /** Leaves space for the longest derived name, `NAME.priority.LEVEL.NAME.retry`. */
@@ -39,8 +43,7 @@ const hints = {
   backoff: 'use retry: { backoff: { initialMs, maxMs } }',
   defaultJobOptions: 'use retry, results and ttlMs',
   connection: 'use new Client({ bootstrap })',
-  keyConcurrency: 'use orderBy',
-  group: 'use orderBy for order per key, or client.queue for another share group',
+  group: 'use orderBy for order per key, or keyBy with keyConcurrency and keyRateLimit',
   deadLetter: 'dead jobs are always kept',
 }
 
@@ -80,10 +83,7 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
   if (typeof ((options.adopt as unknown) ?? false) !== 'boolean')
     rejectOption('adopt must be true or false')
   checkCount('partitions', options.partitions)
-  if (orderBy !== undefined && typeof (orderBy as unknown) !== 'function')
-    rejectOption(
-      'orderBy must be a function that returns the key of a job, such as (order) => order.customer',
-    )
+  checkKeys(options)
   if (priorities !== undefined) checkPriorities(priorities)
   configsOf({ concurrency, rateLimit })
   checkQueueRun(() => undefined, runOptionsOf(options))
@@ -95,6 +95,9 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
   return {
     version: version ?? 1,
     orderBy: orderBy && true,
+    keyBy: options.keyBy && true,
+    keyConcurrency: options.keyConcurrency,
+    keyRateLimit: options.keyRateLimit,
     priorities,
     concurrency,
     rateLimit,
@@ -103,6 +106,24 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
     deduplicationWindowMs,
     ttlMs,
   }
+}
+
+function checkKeys<T>({ orderBy, keyBy, keyConcurrency, keyRateLimit }: JobQueueOptions<T>): void {
+  for (const [name, keyOf] of Object.entries<unknown>({ orderBy, keyBy }))
+    if (keyOf !== undefined && typeof keyOf !== 'function')
+      rejectOption(
+        `${name} must be a function that returns the key of a job, such as (order) => order.customer`,
+      )
+  configsOf({ keyConcurrency, keyRateLimit })
+  const hasLimit = (keyConcurrency ?? keyRateLimit ?? undefined) !== undefined
+  if (orderBy !== undefined && (keyBy ?? keyConcurrency) !== undefined)
+    rejectOption(
+      'orderBy runs one job of a key at a time, so it excludes keyBy and keyConcurrency: use orderBy alone, or keyBy for several at once',
+    )
+  if (hasLimit && (orderBy ?? keyBy) === undefined)
+    rejectOption('keyConcurrency and keyRateLimit need a key: add keyBy: (job) => job.tenant')
+  if (keyBy !== undefined && !hasLimit)
+    rejectOption('keyBy needs a limit: add keyConcurrency or keyRateLimit')
 }
 
 /** The part of a definition that workers apply. */
@@ -124,7 +145,14 @@ export function runOptionsOf({
 /** The part of a definition that brokers enforce. */
 export function limitsOf(definition: QueueDefinition | undefined): QueueLimitChanges {
   const { concurrency = null, rateLimit = null, orderBy } = definition ?? {}
-  return { concurrency, rateLimit, keyConcurrency: orderBy === true ? 1 : null }
+  const { keyBy, keyConcurrency = null, keyRateLimit = null } = definition ?? {}
+  return {
+    concurrency,
+    rateLimit,
+    keyConcurrency: orderBy === true ? 1 : keyConcurrency,
+    keyOrdered: keyBy === true ? false : null,
+    keyRateLimit,
+  }
 }
 
 /** JSON with sorted keys and without functions, so that equal options have equal text. */

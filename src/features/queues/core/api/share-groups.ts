@@ -202,7 +202,7 @@ const sharePartitionFetched = shape({
   discarded: nonEmptyList(offsetRange),
   /** For a worker: the group is ordered by key, so a failed record must be released however long its backoff is. */
   isOrdered: optional(trueOrAbsent),
-  /** For a worker: the group has a rate limit, so the worker acknowledges each of these records with `start`. */
+  /** For a worker: the group or its keys have a rate limit, so the worker acknowledges each of these records with `start`. */
   reportsStarts: optional(trueOrAbsent),
   /** For a worker: the cluster keeps job statuses, so its acknowledgements may have a `report`. */
   tracksJobs: optional(trueOrAbsent),
@@ -220,13 +220,41 @@ const sharePriority = shape({
 })
 export type SharePriority = Value<typeof sharePriority>
 
-/** A record that occupies its key in all priority levels of its queue. */
+/** A record that occupies its key in all partitions of its queue. */
 const keyLock = shape({
   offset,
   /** A hash of the key and the queue. */
   hash: count,
 })
 export type KeyLock = Value<typeof keyLock>
+
+const keyRate = shape({
+  /** Maximum number of deliveries of one key that start within the interval. */
+  max: count,
+  /** The interval of `max`. */
+  intervalMs: count,
+})
+export type KeyRate = Value<typeof keyRate>
+
+const keyRequests = shape({
+  /** Maximum number of records of one key that members hold at once. 0: no limit. */
+  concurrency: count,
+  /** The records. */
+  locks: list(keyLock),
+  /** The rate limit of each key. */
+  rate: optional(keyRate),
+  /** With `rate`: the hash of each lock whose delivery has started since the last successful save. */
+  starts: nonEmptyList(count),
+})
+export type KeyRequests = Value<typeof keyRequests>
+
+const busyKeys = shape({
+  /** The offsets of their records. */
+  offsets: list(offset),
+  /** With a `rate`, for each offset: how long the key certainly stays at its limit, or 0. */
+  waitsMs: nonEmptyList(count),
+})
+export type BusyKeys = Value<typeof busyKeys>
 
 /** How long acknowledgements that hold up no job may wait to share the write of an acquisition. */
 export const acceptLingerMs = 20
@@ -578,14 +606,7 @@ export const saveShareState = defineOperation({
         /** The state is that of the last successful save, so it is stored only together with a grant. */
         isUnchanged: optional(trueOrAbsent),
         /** Records that are in the state's key locks but not yet delivered, or that wait for their key. */
-        keyRequests: optional(
-          shape({
-            /** Maximum number of records of one key that members hold at once. */
-            concurrency: count,
-            /** The records. */
-            locks: list(keyLock),
-          }),
-        ),
+        keyRequests: optional(keyRequests),
       }),
     ),
     /** Present if the leader needs a permit for each record that it acquires. */
@@ -599,13 +620,8 @@ export const saveShareState = defineOperation({
     partitions: list(partitionOutcome),
     /** If the request had limits: the permits granted to each partition. */
     grantedCounts: nonEmptyList(count),
-    /** The `keyRequests` whose keys other partitions are using. */
-    busyKeys: nonEmptyList(
-      shape({
-        /** The offsets of their records. */
-        offsets: list(offset),
-      }),
-    ),
+    /** For each partition: the `keyRequests` whose keys are at their limits. */
+    busyKeys: nonEmptyList(busyKeys),
   }),
   permission: isNode,
   // Only brokers send it, and they retry.

@@ -19,7 +19,13 @@ import {
 import { sizeOf } from '../partition/open-ranges.ts'
 import { decodeShare } from '../partition/saved-share.ts'
 import { type Decision } from '../../../../log/state-machine/core/state-machine.ts'
-import { advanceStarts, type PermitLedger, type Reservation, type Starts } from './permit-ledger.ts'
+import {
+  advanceStarts,
+  foreignAgeMs,
+  type PermitLedger,
+  type Reservation,
+  type Starts,
+} from './permit-ledger.ts'
 import {
   type ShareCoordinatorRecord,
   type ShareStateMachine,
@@ -51,8 +57,6 @@ interface Account {
 
 /** The locks in an unknown topic stop counting after this long. The topic may just be newer than the metadata. */
 const unknownTopicMs = 10_000
-/** A new coordinator trusts wall clocks to agree within this time. */
-const clockSkewMs = 60_000
 
 interface Waiter {
   readonly brokerId: NodeId
@@ -221,11 +225,9 @@ export class PermitDispenser {
     return { limits, states, reservations, starts }
   }
 
-  /** Another coordinator's clock cannot be compared with this one's, so the estimate for its ledger is too low. */
   #elapsedMs(ledger: PermitLedger, intervalMs: number, { nowMs, wallMs }: Moment): number {
-    const passedMs = intervalMs > clockSkewMs ? wallMs - ledger.writtenAtWallMs - clockSkewMs : 0
     const atMs = this.#writtenAtMs.getOrInsertComputed(ledger, () =>
-      Math.floor(nowMs - Math.max(0, passedMs)),
+      Math.floor(nowMs - foreignAgeMs(ledger, intervalMs, wallMs)),
     )
     return Math.floor(nowMs) - atMs
   }

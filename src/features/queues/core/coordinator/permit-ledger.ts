@@ -37,6 +37,20 @@ export const permitRecordType = 1110
 const version = 0
 /** With more entries, neighbors are merged, which counts a start for up to 1/32 of the interval too long. */
 const startsCountMax = 65
+/** A new coordinator trusts wall clocks to agree within this time. */
+const clockSkewMs = 60_000
+
+/**
+ * How long ago another coordinator wrote a record, at least. Its monotonic clock cannot be compared with this one's, and
+ * wall clocks are trusted only for long intervals.
+ */
+export function foreignAgeMs(
+  { writtenAtWallMs }: Pick<PermitLedger, 'writtenAtWallMs'>,
+  intervalMs: number,
+  wallMs: number,
+): number {
+  return intervalMs > clockSkewMs ? Math.max(0, wallMs - writtenAtWallMs - clockSkewMs) : 0
+}
 
 /** Returns the starts that are within the interval after `elapsedMs` more, followed by `count` new ones. */
 export function advanceStarts(

@@ -40,6 +40,13 @@ import { entryBytes } from '../../../../log/coordinators/core/state-budget.ts'
 import { decodeJobRecord, encodeJobRecord, type JobRecord } from './job-records.ts'
 import { JobTable } from './job-table.ts'
 import {
+  decodeKeyStarts,
+  encodeKeyStarts,
+  type KeyStartsRecord,
+  keyStartsRecordType,
+  KeyStartsTable,
+} from './key-starts.ts'
+import {
   decodePermits,
   encodePermits,
   type PermitLedger,
@@ -66,7 +73,7 @@ export interface ShareStateRecord {
 }
 
 /** Any record of `__share_group_state`. */
-export type ShareCoordinatorRecord = ShareStateRecord | PermitRecord | JobRecord
+export type ShareCoordinatorRecord = ShareStateRecord | PermitRecord | KeyStartsRecord | JobRecord
 
 export type StoredRecord = Required<ShareStateRecord>
 type StateDecision<T> = Decision<ShareCoordinatorRecord, T>
@@ -79,6 +86,8 @@ const fenced: ItemError = {
 export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
   /** `job-decisions.ts` decides its records. */
   readonly jobs = new JobTable()
+  /** `key-arbiter.ts` decides its records. */
+  readonly keyStarts = new KeyStartsTable()
   readonly #ledgers = new Map<string, PermitLedger>()
   readonly #groups = new Map<string, Map<string, StoredRecord>>()
   readonly #revisions = new Map<string, number>()
@@ -96,9 +105,9 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
     return this.#replayedCount
   }
 
-  /** An estimate of the heap for the delivery states. The job statuses have their own limit. */
+  /** An estimate of the heap for the delivery states and the starts of keys. The job statuses have their own limit. */
   bytes(): number {
-    return this.#bytes
+    return this.#bytes + this.keyStarts.bytes
   }
 
   /** Returns the states for which `hasLeases` holds. The others are not tested again until they are written. */
@@ -125,6 +134,7 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
   replay(record: ShareCoordinatorRecord): void {
     this.#replayedCount += 1
     if (!('type' in record)) this.#replayState(record)
+    else if (record.type === 'key-starts') this.keyStarts.replay(record)
     else if (record.type !== 'permits') this.jobs.replay(record)
     else if (record.ledger === undefined) this.#ledgers.delete(record.groupId)
     else this.#ledgers.set(record.groupId, record.ledger)
@@ -332,6 +342,7 @@ const recordType = 1100
 
 export const shareStateCodec: RecordCodec<ShareCoordinatorRecord> = {
   encode: (record) => {
+    if ('type' in record && record.type === 'key-starts') return encodeKeyStarts(record)
     if ('type' in record)
       return record.type === 'permits' ? encodePermits(record) : encodeJobRecord(record)
     const { groupId, topicId: id, partition, value } = record
@@ -346,6 +357,7 @@ export const shareStateCodec: RecordCodec<ShareCoordinatorRecord> = {
     const keyReader = new ByteReader(key)
     const type = keyReader.int16()
     if (type === permitRecordType) return decodePermits(keyReader, value)
+    if (type === keyStartsRecordType) return decodeKeyStarts(keyReader, value)
     if (type !== recordType) return decodeJobRecord(type, keyReader, value && new ByteReader(value))
     const topicPartition = {
       groupId: keyReader.text(),

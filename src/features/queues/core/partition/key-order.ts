@@ -7,7 +7,10 @@
 import { type RecordCursor } from '../../../../protocol/core/record/batch-reader.ts'
 import { type Span, sizeOf } from './open-ranges.ts'
 
-/** The keys of all records from `first` to `last`. Records without a key are omitted, because they have no order. */
+/** The hash of a record without a key, which has no order and no limit. */
+export const noKey = -1
+
+/** The keys of all records from `first` to `last`. */
 export interface ReadKeys {
   first: number
   last: number
@@ -147,8 +150,8 @@ export class KeyOrder {
 }
 
 /**
- * Adds the records of a batch that follow `keys.last`, up to `countMax` of them. Returns how many it has added, with or
- * without a key. Throws `MalformedBytesError`.
+ * Adds the records of a batch that follow `keys.last`, up to `countMax` of them. Returns how many it has added.
+ * Throws `MalformedBytesError`.
  */
 export function collectKeys(cursor: RecordCursor, keys: ReadKeys, countMax: number): number {
   let count = 0
@@ -156,9 +159,9 @@ export function collectKeys(cursor: RecordCursor, keys: ReadKeys, countMax: numb
     if (cursor.offset <= keys.last) continue
     count += 1
     keys.last = cursor.offset
-    if (cursor.keyBytes < 0) continue
+    const { bytes, keyAt, keyBytes } = cursor
     keys.offsets.push(cursor.offset)
-    keys.hashes.push(hashOf(cursor.bytes, cursor.keyAt, cursor.keyAt + cursor.keyBytes))
+    keys.hashes.push(keyBytes < 0 ? noKey : hashOf(bytes, keyAt, keyAt + keyBytes))
   }
   return count
 }

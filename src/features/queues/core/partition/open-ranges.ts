@@ -32,7 +32,7 @@ export interface InFlightRange {
   holder: Holder | undefined
   /** When the lock expires or, for a free range, when its redelivery delay ends. */
   untilMs: number
-  /** Earlier records of the same key are unfinished. */
+  /** It waits for its key. */
   isBlocked: boolean
   /** With order per key: the range's place in line. It increases with the time at which ranges became ready. */
   turn: number
@@ -110,17 +110,7 @@ export class OpenRanges {
   append(fresh: InFlightRange): void {
     this.#compact()
     const before = this.#ranges.at(-1)
-    const isSame =
-      before !== undefined &&
-      before.holder === fresh.holder &&
-      before.untilMs === fresh.untilMs &&
-      before.deliveryCount === fresh.deliveryCount &&
-      before.phase === fresh.phase &&
-      before.isBlocked === fresh.isBlocked &&
-      before.followsLostLock === fresh.followsLostLock &&
-      before.isDiscarded === fresh.isDiscarded &&
-      before.isUnstarted === fresh.isUnstarted
-    if (isSame && before.last + 1 === fresh.first) before.last = fresh.last
+    if (before !== undefined && isContinuedBy(before, fresh)) before.last = fresh.last
     else this.#ranges.push(fresh)
     this.#tally(fresh, 1)
   }
@@ -167,10 +157,29 @@ export class OpenRanges {
     }
   }
 
+  /** Blocks the offsets of a span. Equal neighbors merge, so that a backlog is one range however it was read. */
+  block(span: Span): void {
+    this.update(span, (range) => (range.isBlocked = true))
+    const from = Math.max(0, this.indexOf(span.first) - 1)
+    const ranges = this.#ranges
+    for (const range of ranges.splice(from)) {
+      const before = ranges.at(-1)
+      const isMerged =
+        range.last <= span.last && before !== undefined && isContinuedBy(before, range)
+      if (isMerged) before.last = range.last
+      else ranges.push(range)
+    }
+  }
+
+  /** The range of an unfinished record. */
+  find(at: number): Readonly<InFlightRange> | undefined {
+    const range = this.all[this.indexOf(at)]
+    return range !== undefined && range.first <= at ? range : undefined
+  }
+
   /** Whether a member holds the record. */
   isHeld(at: number): boolean {
-    const range = this.all[this.indexOf(at)]
-    return range?.phase === 'held' && range.first <= at
+    return this.find(at)?.phase === 'held'
   }
 
   /** Makes sure that no range crosses `at`. */
@@ -299,6 +308,20 @@ export class OpenRanges {
     else if (inFlight.phase !== 'free') this.#archivedCount += count
     if (inFlight.deliveryCount === 0) this.undeliveredCount += count
   }
+}
+
+function isContinuedBy(before: InFlightRange, after: InFlightRange): boolean {
+  return (
+    before.last + 1 === after.first &&
+    before.holder === after.holder &&
+    before.untilMs === after.untilMs &&
+    before.deliveryCount === after.deliveryCount &&
+    before.phase === after.phase &&
+    before.isBlocked === after.isBlocked &&
+    before.followsLostLock === after.followsLostLock &&
+    before.isDiscarded === after.isDiscarded &&
+    before.isUnstarted === after.isUnstarted
+  )
 }
 
 /** Whether a request is from the holder of a lock. One from an earlier epoch is about an earlier delivery. */

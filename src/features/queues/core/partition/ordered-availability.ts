@@ -7,44 +7,46 @@
  */
 import { orderedWaitMsMax } from '../api/share-groups.ts'
 import {
-  type Availability,
   type AvailabilityRules,
   type AvailableCount,
+  type Cursor,
+  firstUnfinishedFrom,
   isDue,
+  type KeyedAvailability,
+  type KeySettings,
+  scatteredReadSpan,
   type TurnLimit,
 } from './availability.ts'
-import { KeyOrder, type ReadKeys } from './key-order.ts'
-import { type OpenRanges, sizeOf } from './open-ranges.ts'
+import { KeyOrder, noKey, type ReadKeys } from './key-order.ts'
+import { type OpenRanges, sizeOf, type Span } from './open-ranges.ts'
 
-/** Keys are read while fewer than `lookaheadCount` read records are unfinished. */
-export interface OrderSettings {
-  readonly concurrency: number
-  readonly lookaheadCount: number
-}
-
-/** The cursor of the share-partition, which indexing moves. */
-interface Cursor {
-  readonly at: () => number
-  readonly advanceTo: (end: number) => void
-}
-
-/** Offsets between two available records beyond which a second read is cheaper than reading on. */
-const readGapMax = 512
-
-export class OrderedAvailability implements Availability {
+export class OrderedAvailability implements KeyedAvailability {
   readonly waitMsMax = orderedWaitMsMax
   readonly takesFresh = false
+  /**
+   * The lookahead can be exceeded by this many. The share of blocked records grows with the number read, and each
+   * blocked record splits a range.
+   */
+  readonly keyReadCountMax = 512
   readonly keys: KeyOrder
-  readonly settings: OrderSettings
+  readonly settings: KeySettings
   readonly #open: OpenRanges
   readonly #cursor: Cursor
   #turn = 0
 
-  constructor(open: OpenRanges, cursor: Cursor, settings: OrderSettings) {
+  constructor(open: OpenRanges, cursor: Cursor, settings: KeySettings) {
     this.#open = open
     this.#cursor = cursor
     this.settings = settings
     this.keys = new KeyOrder(settings.concurrency)
+  }
+
+  get indexedTo(): number {
+    return this.keys.indexedTo
+  }
+
+  get blockedCount(): number {
+    return this.keys.blockedCount
   }
 
   counter(rules: AvailabilityRules): AvailableCount {
@@ -75,17 +77,8 @@ export class OrderedAvailability implements Availability {
   }
 
   readSpan(from: number, count: number, rules: AvailabilityRules): number {
-    const countOf = this.counter(rules)
-    const { all } = this.#open
-    let [end, remainingCount] = [from, Math.min(count, this.lockRoom(rules))]
-    for (let index = this.#open.indexOf(from); remainingCount > 0; index++) {
-      const range = all[index]
-      if (range === undefined || range.first > end + readGapMax) break
-      const availableCount = countOf(range)
-      if (availableCount > 0) end = range.first + Math.min(remainingCount, availableCount)
-      remainingCount -= availableCount
-    }
-    return Math.max(1, end - from)
+    const countMax = Math.min(count, this.lockRoom(rules))
+    return scatteredReadSpan(this.#open, from, countMax, this.counter(rules))
   }
 
   /** The limit that admits the `count` records below `end` that have been ready for longest. */
@@ -101,13 +94,21 @@ export class OrderedAvailability implements Availability {
     return { turn: this.#turn, offset: Infinity }
   }
 
-  /** The first unfinished offset whose key is unknown. It may be beyond the log. */
   firstUnindexed(): number {
-    const { indexedTo } = this.keys
-    return Math.max(
-      indexedTo,
-      this.#open.all[this.#open.indexOf(indexedTo)]?.first ?? this.#cursor.at(),
-    )
+    return firstUnfinishedFrom(this.#open, this.#cursor, this.keys.indexedTo)
+  }
+
+  nextToIndex(end: number, rules: AvailabilityRules): number | undefined {
+    const from = this.firstUnindexed()
+    return from < end && this.wantsKeys(rules) ? from : undefined
+  }
+
+  hashOf(at: number): number | undefined {
+    return this.keys.unblockedHashOf(at)
+  }
+
+  remove(span: Span): void {
+    this.keys.remove(span)
   }
 
   /** Whether so many indexed records are unfinished that no more keys are read. */
@@ -140,7 +141,8 @@ export class OrderedAvailability implements Availability {
     for (const [position, at] of offsets.entries()) {
       while ((all[index]?.last ?? Infinity) < at) index += 1
       const isOpen = at >= from && (all[index]?.first ?? Infinity) <= at
-      if (isOpen && this.keys.add(at, hashes[position] ?? 0)) blocked.push(at)
+      const hash = hashes[position] ?? noKey
+      if (isOpen && hash !== noKey && this.keys.add(at, hash)) blocked.push(at)
     }
     this.keys.completeRead(last + 1, nowMs)
     this.#open.setBlocked(blocked, true)

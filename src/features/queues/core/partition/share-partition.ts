@@ -20,7 +20,14 @@ import {
   isAdministrative,
   releaseWaitMsMax,
 } from '../api/share-groups.ts'
-import { type Availability, type AvailabilityRules, unorderedAvailability } from './availability.ts'
+import {
+  type Availability,
+  type AvailabilityRules,
+  type KeyedAvailability,
+  type KeySettings,
+  unorderedAvailability,
+} from './availability.ts'
+import { FairAvailability } from './fair-availability.ts'
 import {
   type Holder,
   type InFlightRange,
@@ -30,7 +37,7 @@ import {
   type Span,
   undeliveredRange,
 } from './open-ranges.ts'
-import { OrderedAvailability, type OrderSettings } from './ordered-availability.ts'
+import { OrderedAvailability } from './ordered-availability.ts'
 import { type Phase, type SavedShare, type SavedRange } from './saved-share.ts'
 
 /** The group's settings and the current monotonic time. */
@@ -42,7 +49,7 @@ export interface ShareRules extends AvailabilityRules {
   readonly hasDeadLetters: boolean
   /** Whether the group limits how many records run at once, per key or in total. Only its holder then ends a lock. */
   readonly isExclusive?: boolean
-  /** Whether the group has a rate limit, toward which a delivery counts once it has started. */
+  /** Whether the group or its keys have a rate limit, toward which a delivery counts once it has started. */
   readonly countsStarts?: boolean
 }
 
@@ -64,13 +71,14 @@ interface RestoreContext {
 export class SharePartition {
   readonly #open = new OpenRanges((range) => {
     this.#version += 1
-    this.#order?.keys.remove(range)
+    this.#byKey?.remove(range)
   })
   #availability: Availability = unorderedAvailability(this.#open)
-  #order: OrderedAvailability | undefined
+  #byKey: KeyedAvailability | undefined
   #cursor: number
   #deadCount: number
   #startedCount: number
+  readonly #started: Span[] = []
   #version = 0
   #exhausted: ArchivedRange[] = []
 
@@ -107,18 +115,34 @@ export class SharePartition {
     this.#version += 1
   }
 
-  /** Undefined unless the group is ordered by key. */
-  get order(): OrderedAvailability | undefined {
-    return this.#order
+  /** Undefined unless the group has limits per key. */
+  get byKey(): KeyedAvailability | undefined {
+    return this.#byKey
   }
 
-  /** Turns order per key on or off. After a change, all keys are read again. */
-  setOrder(settings: OrderSettings | undefined): void {
-    const { concurrency, lookaheadCount } = this.#order?.settings ?? {}
-    if (settings?.concurrency === concurrency && settings?.lookaheadCount === lookaheadCount) return
+  /** Undefined unless order is the group's only limit per key. */
+  get order(): OrderedAvailability | undefined {
+    return this.#byKey instanceof OrderedAvailability ? this.#byKey : undefined
+  }
+
+  /** Sets or removes the limits per key. After a change, all keys are read again. */
+  setKeyLimits(settings: KeySettings | undefined): void {
+    if (JSON.stringify(settings) === JSON.stringify(this.#byKey?.settings)) return
     const cursor = { at: () => this.#cursor, advanceTo: this.#advanceTo.bind(this) }
-    this.#order = settings && new OrderedAvailability(this.#open, cursor, settings)
-    this.#availability = this.#order ?? unorderedAvailability(this.#open)
+    const isOnlyOrdered = settings?.isOrdered === true && settings.rate === undefined
+    const Form = isOnlyOrdered ? OrderedAvailability : FairAvailability
+    this.#byKey = settings && new Form(this.#open, cursor, settings)
+    this.#availability = this.#byKey ?? unorderedAvailability(this.#open)
+  }
+
+  /** Whether a key waits for its turn, with a record that `next` does not know yet. */
+  hasReserve(rules: ShareRules): boolean {
+    return this.#reserveCount(1, rules) > 0
+  }
+
+  /** Returns the offsets whose deliveries have started under a rate limit since the last call. */
+  takeStarted(): readonly Span[] {
+    return this.#started.splice(0)
   }
 
   /** The first offset at or after `from` that could be acquired. It may be beyond the end of the log. */
@@ -139,7 +163,7 @@ export class SharePartition {
     const countOf = this.#availability.counter(rules)
     let count = Math.max(0, Math.min(this.#freshRoom(rules), end - this.#cursor))
     for (const range of this.#open.all) if (range.first < end) count += countOf(range)
-    return count
+    return count + this.#reserveCount(Infinity, rules)
   }
 
   /** How many offsets are in flight, or not yet delivered and below `end`. */
@@ -290,7 +314,7 @@ export class SharePartition {
 
   /** When the next lock expires, or a redelivery delay or a pause in reading keys ends. Infinity if none will. */
   nextDeadlineMs(nowMs: number): number {
-    const pauseEndMs = this.#order?.keys.pausedUntilMs ?? -Infinity
+    const pauseEndMs = this.order?.keys.pausedUntilMs ?? -Infinity
     return Math.min(this.#open.nextDeadlineMs(nowMs), pauseEndMs > nowMs ? pauseEndMs : Infinity)
   }
 
@@ -316,7 +340,7 @@ export class SharePartition {
     this.#open.assertInvariants(this.#cursor)
     const open = savedRanges(this.#open.all, nowMs)
     const needsVersion1 =
-      this.#order !== undefined ||
+      this.#byKey !== undefined ||
       this.#startedCount > 0 ||
       open.some(
         ({ isDiscarded, isUnstarted, epoch }) =>
@@ -331,6 +355,10 @@ export class SharePartition {
     }
   }
 
+  #reserveCount(countMax: number, rules: ShareRules): number {
+    return this.#byKey?.reserveCount?.(countMax, rules) ?? 0
+  }
+
   /** How many records could be acquired from the cursor on. */
   #freshRoom(rules: ShareRules): number {
     const isFull = this.#open.all.length >= rules.openCountMax + unlockedRangeCountMax
@@ -342,7 +370,7 @@ export class SharePartition {
     if (end <= this.#cursor) return
     this.#open.append(undeliveredRange(this.#cursor, end - 1))
     // The new offsets may have merged with indexed ones.
-    this.#open.splitAt(this.#order?.keys.indexedTo ?? 0)
+    this.#open.splitAt(this.#byKey?.indexedTo ?? 0)
     this.#cursor = end
     this.#version += 1
   }
@@ -433,6 +461,7 @@ export class SharePartition {
     inFlight.phase = phase
     inFlight.holder = undefined
     inFlight.untilMs = untilMs
+    this.#byKey?.onUnlocked?.(inFlight)
     this.#version += 1
     return !inFlight.isDiscarded
   }
@@ -442,6 +471,7 @@ export class SharePartition {
     if (!inFlight.isUnstarted) return
     inFlight.isUnstarted = false
     this.#startedCount += sizeOf(inFlight)
+    this.#started.push({ first: inFlight.first, last: inFlight.last })
     this.#version += 1
   }
 

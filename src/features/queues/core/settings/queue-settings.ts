@@ -31,16 +31,46 @@ export const queueLimitSettings = {
   'sluice.share.key.concurrency': int(
     'dynamic',
     0,
-    'Maximum number of records of one key that are in flight or in a backoff. With 1, the records of a key are processed in order. 0: no limit.',
+    'Maximum number of records of one key that are in flight or, with sluice.share.key.ordered, in a backoff. 0: no limit.',
     { max: 10_000 },
+  ),
+  'sluice.share.key.ordered': boolean(
+    'dynamic',
+    true,
+    'With sluice.share.key.concurrency: whether a record keeps its place during a backoff. With a concurrency of 1, the records of a key are then processed in order.',
+  ),
+  'sluice.share.key.rate.max': int(
+    'dynamic',
+    0,
+    'Maximum number of deliveries of one key that start within any period of sluice.share.key.rate.interval.ms. 0: no limit.',
+    { max: 1_000_000_000 },
+  ),
+  'sluice.share.key.rate.interval.ms': int(
+    'dynamic',
+    1000,
+    'The period of sluice.share.key.rate.max, in ms.',
+    { min: 1, max: 86_400_000 },
   ),
   'sluice.share.key.lookahead': int(
     'dynamic',
     20_000,
-    'With sluice.share.key.concurrency: the number of unfinished records of a partition beyond which its leader stops looking for other keys.',
+    'With limits per key: the number of keys with unfinished records in a partition beyond which its leader stops looking for other keys. If order is the only such limit, it counts the records instead.',
     { min: 1, max: 100_000 },
   ),
 } as const
+
+/** The limits that brokers of 0.5.0 would ignore. */
+export const keyLimitKeys: readonly string[] = [
+  'sluice.share.key.ordered',
+  'sluice.share.key.rate.max',
+  'sluice.share.key.rate.interval.ms',
+] satisfies (keyof typeof queueLimitSettings)[]
+
+/** The configs with a number. */
+export type NumericLimitKey = Exclude<
+  keyof typeof queueLimitSettings,
+  'sluice.share.paused' | 'sluice.share.key.ordered'
+>
 
 /** The group configs that protect unfinished jobs. */
 export const queueProtectionSettings = {
@@ -66,6 +96,15 @@ export interface QueueLimits {
   readonly rateLimit?: { readonly max: number; readonly intervalMs: number }
   /** Maximum number of jobs of one key that run or wait for a retry. With 1, the jobs of a key run in order. */
   readonly keyConcurrency?: number
+  /** False if a job that waits for a retry does not count toward `keyConcurrency`, so that keys have no order. */
+  readonly keyOrdered?: false
+  /** At most `max` attempts of one key start within any period of `intervalMs`. */
+  readonly keyRateLimit?: { readonly max: number; readonly intervalMs: number }
+}
+
+/** Whether a job keeps its place among those of its key during a backoff. */
+export function keepsKeyOrder({ keyConcurrency, keyOrdered }: QueueLimits): boolean {
+  return keyConcurrency !== undefined && keyOrdered !== false
 }
 
 export const queueDefinitionKey = 'sluice.share.definition'
@@ -86,18 +125,23 @@ export const queueDefinitionSettings = {
 
 /** Reads the limits from the stored configs of a group. */
 export function queueLimitsOf(configs: Readonly<Record<string, string | undefined>>): QueueLimits {
-  const numberOf = (key: Exclude<keyof typeof queueLimitSettings, 'sluice.share.paused'>): number =>
+  const numberOf = (key: NumericLimitKey): number =>
     Number(configs[key] ?? queueLimitSettings[key].default)
   const [concurrency, max] = [
     numberOf('sluice.share.concurrency'),
     numberOf('sluice.share.rate.max'),
   ]
   const keyConcurrency = numberOf('sluice.share.key.concurrency')
+  const keyMax = numberOf('sluice.share.key.rate.max')
   return {
     isPaused: configs['sluice.share.paused'] === 'true',
     ...(concurrency > 0 && { concurrency }),
     ...(max > 0 && { rateLimit: { max, intervalMs: numberOf('sluice.share.rate.interval.ms') } }),
     ...(keyConcurrency > 0 && { keyConcurrency }),
+    ...(configs['sluice.share.key.ordered'] === 'false' && { keyOrdered: false }),
+    ...(keyMax > 0 && {
+      keyRateLimit: { max: keyMax, intervalMs: numberOf('sluice.share.key.rate.interval.ms') },
+    }),
   }
 }
 

@@ -107,12 +107,20 @@ const limits = {
     nullable(object({ max: integer, intervalMs: integer })),
   ),
   keyConcurrency: described(
-    'The jobs of one key that may run at once. 1 keeps their order. Null: no limit.',
+    'The jobs of one key that may run at once. With keyOrdered, 1 keeps their order. Null: no limit.',
     nullable(integer),
+  ),
+  keyRateLimit: described(
+    'At most max attempts of one key start within any period of intervalMs. Null: no limit.',
+    nullable(object({ max: integer, intervalMs: integer })),
   ),
 }
 
-export const queueLimitsView = object({ isPaused: flag, ...limits })
+export const queueLimitsView = object({
+  isPaused: flag,
+  ...limits,
+  keyOrdered: described('Whether a job in a backoff counts toward keyConcurrency.', flag),
+})
 export type QueueLimitsView = Json<typeof queueLimitsView>
 
 export const queueLimitChanges = object({}, limits)

@@ -10,6 +10,7 @@ import { findReaders, readersText, type TopicReader } from '../topic-readers.ts'
 import { isAuthorizationError } from '../../../../../client/cluster/permissions.ts'
 import { SluiceError } from '../../../../../client/errors.ts'
 import { rejectOption } from '../../../../../client/handler/options.ts'
+import { keepsKeyOrder } from '../../../core/settings/queue-settings.ts'
 import { readLimits } from '../queue-limit-configs.ts'
 
 /** Where a record failed. */
@@ -79,7 +80,7 @@ export class RetryRouter {
   async #isOrdered(group: string): Promise<boolean> {
     const { cluster, deadline } = this.#deps
     try {
-      return (await readLimits(cluster, group, deadline())).keyConcurrency !== undefined
+      return keepsKeyOrder(await readLimits(cluster, group, deadline()))
     } catch (cause) {
       if (isAuthorizationError(cause)) return true
       throw cause
