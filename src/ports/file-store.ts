@@ -18,6 +18,13 @@ export interface OpenFileOptions {
   readonly mode: 'read' | 'write' | 'create'
   /** Opens with O_DSYNC, so that each write completes only when it is durable. Defaults to false. */
   readonly durable?: boolean
+  /** Enables `File.readCached` where the system supports it. The system then does not read ahead. Defaults to false. */
+  readonly readsCached?: boolean
+}
+
+export interface FileRange {
+  readonly position: number
+  readonly length: number
 }
 
 /** Called once, in a later turn than the write. It must not throw. */
@@ -34,6 +41,11 @@ export interface FileWrite {
 export interface File {
   /** Reads into a newly allocated buffer. Returns fewer than `length` bytes only at the end of the file. */
   readonly read: (position: number, length: number) => Promise<Uint8Array>
+  /**
+   * Reads the ranges, one after the other, into one newly allocated buffer. Never waits for the disk, and never throws:
+   * it returns undefined unless every byte is in the page cache, and may do so even then.
+   */
+  readonly readCached?: (ranges: readonly FileRange[]) => Uint8Array | undefined
   /**
    * Writes the slices consecutively from `position` in one vectored write, and calls `listener` in the turn in which it
    * completes. Fails with `denied` if the file is read-only. `writeAt` makes the same call with a promise.

@@ -2,9 +2,10 @@
 import { describe, expect, test } from 'vitest'
 import { present } from '../../src/base/assert.ts'
 import { writeAt } from '../../src/ports/file-store.ts'
+import { hasCachedReads } from '../unit/host/system/cached-reads.ts'
 import { bytes, storageImplementations, text } from './storage-implementations.ts'
 
-describe.each(storageImplementations)('file store on $name', ({ use }) => {
+describe.each(storageImplementations)('file store on $name', ({ name, use }) => {
   test('a vectored write stores its slices consecutively at its position', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
@@ -55,6 +56,25 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
       expect((await file.read(3, 10)).length).toBe(0)
       expect((await file.read(99, 10)).length).toBe(0)
       await file.close()
+    })
+  })
+
+  test('a cached read returns all of its ranges in order, or nothing', async () => {
+    const isSupported = name === 'the simulator' || (name === 'the host' && hasCachedReads)
+    await use(async ({ files, root }) => {
+      const file = await files.open(`${root}/a`, { mode: 'create', readsCached: true })
+      const read = (...ranges: [number, number][]): Uint8Array | undefined =>
+        file.readCached?.(ranges.map(([position, length]) => ({ position, length })))
+      await writeAt(file, 0, [bytes(`abc${'-'.repeat(70_000)}xyz`)])
+      const first = read([70_003, 3], [1, 2])
+      await writeAt(file, 0, [bytes('ABC')])
+      expect([first, read([0, 3])].map(text)).toEqual(
+        isSupported ? ['xyzbc', 'ABC'] : ['(absent)', '(absent)'],
+      )
+      expect(read([0, 3], [70_003, 4])).toBeUndefined()
+      expect(read([2 ** 40, 1])).toBeUndefined()
+      await file.close()
+      expect(read([0, 3])).toBeUndefined()
     })
   })
 

@@ -40,12 +40,16 @@ function hostWith(name: string, files: () => FileStore): StorageImplementation {
 /** Real files and LevelDB, and the simulated disk. */
 export const storageImplementations: readonly StorageImplementation[] = [
   hostWith('the host', () => systemFileStore()),
-  hostWith('a host without O_DSYNC', () => systemFileStore({ hasDurableOpen: false })),
+  hostWith('a host that is not Linux', () =>
+    systemFileStore({ hasDurableOpen: false, usesPageCache: false }),
+  ),
   {
     name: 'the simulator',
     use: async (work: (fixture: StorageFixture) => Promise<void>): Promise<void> => {
       const sim = new SimScheduler({ seed: 1, host: openSimHost() })
-      const { ports } = new SimMachine(sim, 'one').start()
+      const machine = new SimMachine(sim, 'one')
+      machine.disk.cachedFraction = 1
+      const { ports } = machine.start()
       await sim.run(async () => {
         await ports.files.makeDirectory('/root')
         await work({ files: ports.files, stores: ports.stores, root: '/root' })

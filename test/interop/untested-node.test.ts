@@ -48,7 +48,7 @@ test('on an untested Node.js, nodes warn once, print no error, and replicate lar
   expect(lines.filter((line) => line.includes('nodejs-version-untested'))).toHaveLength(1)
   const selected = lines.filter((line) => line.includes('fast-paths-selected'))
   expect(selected.map((line) => JSON.parse(line) as unknown)).toMatchObject([
-    { nodejs: '99.0.0', sockets: false, grpc: false, v8Flags: false },
+    { nodejs: '99.0.0', sockets: false, grpc: false, v8Flags: false, cachedReads: false },
   ])
   expect(lines.filter((line) => /^Error|Warning:|"level":[56]0/.test(line))).toEqual([])
 })

@@ -115,7 +115,7 @@ export const nodeEvents: LogEvents = {
     'Run the node on the version in `tested`.',
   ),
   'fast-paths-selected': info(
-    'Which optional fast paths are on: `sockets`, `grpc`, `v8Flags` and `directIo`. A file system without direct I/O uses the page cache even if `directIo` is true.',
+    'Which optional fast paths are on: `sockets`, `grpc`, `v8Flags`, `cachedReads` and `directIo`. The last two also need the support of the kernel and the file system, which is tested for each file.',
   ),
   'memory-sized': info(
     'The memory limits that the node found, and the buffer sizes that it chose.',

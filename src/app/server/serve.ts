@@ -22,6 +22,7 @@ import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
 import { usesFastPath } from '../../protocol/grpc/fast-path/grpc-version.ts'
 import { hasDirectIo } from '../../host/system/files/direct-io.ts'
+import { systemPageCache } from '../../host/system/files/page-cache.ts'
 import { isTestedNode, testedNodeMajor } from '../../host/system/node-version.ts'
 
 /** The exit status after a bug or the loss of the node's storage. */
@@ -215,6 +216,7 @@ function logFastPaths(settings: Settings, telemetry: Telemetry): void {
     sockets: isTestedNode,
     grpc: usesFastPath,
     v8Flags: isTestedNode,
+    cachedReads: systemPageCache() !== undefined,
     directIo: hasDirectIo && settings['log.direct.io.enable'],
   })
   if (!isTestedNode)

@@ -3,6 +3,7 @@
 import {
   type CacheMode,
   type File,
+  type FileRange,
   type FileStore,
   type FileWrite,
   type WriteListener,
@@ -139,6 +140,11 @@ class ScheduledFile implements File {
 
   read(position: number, length: number): Promise<Uint8Array> {
     return this.#run('read', () => this.#file.read(position, length), 'other', length)
+  }
+
+  /** Not scheduled, because it needs neither a thread nor the disk. */
+  readCached(ranges: readonly FileRange[]): Uint8Array | undefined {
+    return this.#file.readCached?.(ranges)
   }
 
   submit(write: FileWrite, listener: WriteListener): void {

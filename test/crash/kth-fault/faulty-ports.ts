@@ -71,6 +71,7 @@ export class FaultyPorts {
     return {
       ...file,
       read: async (position, length) => file.read(position, length),
+      readCached: (ranges) => file.readCached?.(ranges),
       size: async () => file.size(),
       close: async () => file.close(),
       allocate: async (length, cacheMode) => {

@@ -24,8 +24,8 @@ export const storageMutants: readonly Mutant[] = [
     ...defaults,
     name: 'segment files are written without waiting for durability',
     file: `${storage}/files/segment-files.ts`,
-    find: "{ mode: 'create', durable: isDurable }",
-    replacement: "{ mode: 'create', durable: false }",
+    find: 'durable: isDurable, readsCached',
+    replacement: 'durable: false, readsCached',
   },
   {
     ...defaults,

@@ -12,6 +12,7 @@ import { StorageFault } from '../../../ports/fault.ts'
 import {
   type CacheMode,
   type File,
+  type FileRange,
   type FileWrite,
   type WriteListener,
 } from '../../../ports/file-store.ts'
@@ -20,6 +21,7 @@ import { Notifier } from '../../../runtime/notifier.ts'
 import { monotonicMs } from '../system-clock.ts'
 import { type DirectIo } from './direct-io.ts'
 import { systemCodeOf, toStorageFault, withStorageFault } from './file-fault.ts'
+import { type PageCache } from './page-cache.ts'
 
 /** Linux's limit on the buffers of one `writev` call. */
 const slicesMax = 1024
@@ -41,6 +43,8 @@ interface SystemFileOptions {
   readonly syncLatency: Histogram | undefined
   /** Undefined if every write uses the page cache. */
   readonly directIo: DirectIo | undefined
+  /** Undefined unless it has prepared the descriptor. */
+  readonly pageCache?: PageCache | undefined
 }
 
 interface Descriptors {
@@ -106,6 +110,10 @@ export class SystemFile implements File {
       }
       readFrom(0)
     })
+  }
+
+  readCached(ranges: readonly FileRange[]): Uint8Array | undefined {
+    return this.#isClosed ? undefined : this.#options.pageCache?.read(this.#handle.fd, ranges)
   }
 
   submit(write: FileWrite, listener: WriteListener): void {

@@ -28,7 +28,7 @@ import {
 } from '../../../base/id.ts'
 import { uuidToBytes } from '../../../base/uuid.ts'
 import { StorageFault } from '../../../ports/fault.ts'
-import { type File, type FileStore, writeAt } from '../../../ports/file-store.ts'
+import { type File, type FileRange, type FileStore, writeAt } from '../../../ports/file-store.ts'
 import { Coalescer } from '../../../runtime/coalescer.ts'
 import { type Lifecycle } from '../../../runtime/lifecycle.ts'
 import { closeOnFailure } from '../directory/close-on-failure.ts'
@@ -115,7 +115,11 @@ export class SegmentFiles {
   /** Creates a file and holds its handle. The header and the directory entry are durable when this resolves. */
   async create(fileId: number, owner: SegmentOwner, isDurable: boolean): Promise<Reservation> {
     const path = this.pathOf(fileId)
-    const file = await this.#files.open(path, { mode: 'create', durable: isDurable })
+    const file = await this.#files.open(path, {
+      mode: 'create',
+      durable: isDurable,
+      readsCached: true,
+    })
     await closeOnFailure(file, async () => {
       await writeAt(file, 0, [segmentHeader(this.#directoryId, fileId, owner)])
       await file.sync()
@@ -165,6 +169,15 @@ export class SegmentFiles {
     } finally {
       this.release(handle)
     }
+  }
+
+  /** See `File.readCached`. Also returns undefined if the file is not open. */
+  readCached(fileId: number, ranges: readonly FileRange[]): Uint8Array | undefined {
+    const handle = this.holdWriter(fileId) ?? this.#hold(handleKey(fileId, false))
+    if (handle === undefined) return undefined
+    const bytes = handle.file.readCached?.(ranges)
+    this.release(handle)
+    return bytes
   }
 
   /** Returns 0 if the file does not exist. */
@@ -251,7 +264,7 @@ export class SegmentFiles {
     const canWrite = options.mode === 'write'
     const key = handleKey(fileId, canWrite)
     try {
-      const file = await this.#files.open(this.pathOf(fileId), options)
+      const file = await this.#files.open(this.pathOf(fileId), { ...options, readsCached: true })
       if (this.#isClosed) await file.close()
       this.#assertOpen()
       const referenceCount = this.#opening.get(key)?.waiterCount ?? 0

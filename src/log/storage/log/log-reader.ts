@@ -1,6 +1,7 @@
 /**
  * Reads a log's batches from the in-memory tail or from disk. A disk read finds the extents with one table seek
- * (extents without a row yet are known in memory), and issues one file read per contiguous span.
+ * (extents without a row yet are known in memory). Unless the page cache has them, it then issues one file read per
+ * contiguous span.
  *
  * Batch headers are checked against the CRC in the extent's row, and bodies against their batch CRC if `verifiesBodies`
  * is set. If a check or the read fails although the log did not change meanwhile, the data is corrupt. The range is
@@ -15,6 +16,7 @@ import { quarantine } from '../maintenance/quarantine.ts'
 import { type CorruptRange, type LogState, logName } from './log-state.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import { extentBytesMax } from './placement.ts'
+import { PageCacheReader } from './page-cache-reader.ts'
 import { Prefetcher } from './prefetcher.ts'
 import { ReadCache, type ReadRange } from './read-cache.ts'
 import {
@@ -45,20 +47,27 @@ export interface CheckedRange {
   readonly isCorrupt: boolean
 }
 
+interface DiskRead extends LogRead {
+  /** Set if the page cache had the batches. The read is then complete, and the next needs no prefetching. */
+  readonly isCopied?: true
+}
+
 export class LogReader {
   readonly #deps: TableDeps
   readonly #readCache = new ReadCache()
   readonly #extentCache = new ExtentCache()
   readonly #reads: ReadScheduler
+  readonly #pageCache: PageCacheReader
   readonly #prefetcher: Prefetcher
 
   constructor(deps: TableDeps) {
     this.#deps = deps
     this.#reads = new ReadScheduler(deps.files)
+    this.#pageCache = new PageCacheReader(deps, this.#readCache)
     this.#prefetcher = new Prefetcher(deps, this.#readCache, this.#readRanges.bind(this))
   }
 
-  /** Returns synchronously if the batches are in memory, and otherwise reads them from disk. */
+  /** Returns synchronously if the batches are in memory or in the page cache, and otherwise reads them from disk. */
   read(log: LogState, query: LogQuery): LogRead | Promise<LogRead> {
     const upTo = readLimitOf(log, query)
     if (query.from >= upTo) {
@@ -70,13 +79,27 @@ export class LogReader {
     if (query.isMemoryOnly === true) return emptyRead(query.from)
     if (query.verifiesBodies === true) return this.#fromDisk(log, query)
     const prefetched = this.#prefetcher.read(log, query, upTo)
-    if (!(prefetched instanceof Promise)) return prefetched ?? this.#readAndPrefetch(log, query)
+    if (!(prefetched instanceof Promise)) return prefetched ?? this.#readStored(log, query)
     return prefetched.then(async (read) => read ?? this.#readAndPrefetch(log, query))
+  }
+
+  #readStored(log: LogState, query: LogQuery): LogRead | Promise<LogRead> {
+    if (this.#pageCache.mustYield)
+      return this.#pageCache.yield().then(async () => this.read(log, query))
+    const extents = this.#knownExtents(log, query)
+    return (extents && this.#copy(log, query, extents)) ?? this.#readAndPrefetch(log, query)
+  }
+
+  /** `extents` must belong to the log's current layout. */
+  #copy(log: LogState, query: LogQuery, extents: readonly Extent[]): LogRead | undefined {
+    const read = this.#pageCache.read(log, query, extents, diskEndOf(log, query))
+    return read && withTail(log, query, read)
   }
 
   /** Like `#fromDisk`, but also starts prefetching for a lagging reader that sets `readsAhead`. */
   async #readAndPrefetch(log: LogState, query: LogQuery): Promise<LogRead> {
     const read = await this.#fromDisk(log, query)
+    if (read.isCopied === true) return read
     const isBehind = read.nextOffset < diskEndOf(log, query)
     const isWithinLimit = read.bytes > 0 && read.bytes <= query.bytesMax
     if (query.readsAhead === true && isBehind && isWithinLimit)
@@ -84,7 +107,7 @@ export class LogReader {
     return read
   }
 
-  /** Reads about `bytesMax` for the prefetcher. It stops before a span that fails, and before data that is in memory. */
+  /** Reads about `bytesMax` for the prefetcher. It stops before a span that fails, and before data that is cached. */
   async #readRanges(log: LogState, query: LogQuery): Promise<readonly ReadRange[]> {
     const { layout } = log
     const end = diskEndOf(log, query)
@@ -94,6 +117,7 @@ export class LogReader {
       ({ first, next, length }) =>
         next <= end && length <= extentBytesMax && log.tail.find(first) === undefined,
     )
+    if (extents[0] !== undefined && this.#pageCache.has(extents[0])) return []
     const spans = contiguousSpans(log, extents, query, Infinity)
     const reads = await this.#readSpans(log, spans, { layout, verifiesBodies: false })
     const ranges: ReadRange[] = []
@@ -106,28 +130,25 @@ export class LogReader {
   }
 
   /** Performs one disk read, then fills the result up to `bytesMax` from the read cache and the tail. */
-  async #fromDisk(log: LogState, query: LogQuery): Promise<LogRead> {
+  async #fromDisk(log: LogState, query: LogQuery): Promise<DiskRead> {
     const { layout } = log
     const read = await this.#readOnce(log, query)
+    if (read.isCopied === true) return read
     const slices = [...read.slices]
     let { nextOffset, bytes } = read
     while (bytes < query.bytesMax && query.verifiesBodies !== true) {
       const bound = { upTo: diskEndOf(log, query), bytesMax: query.bytesMax - bytes }
       const more = this.#readCache.slice(log, nextOffset, { ...bound, atLeastOne: false })
-      if (more === undefined || more.slice.length === 0) break
-      retainSlice(more.slice)
+      if (more === undefined) break
       slices.push(more.slice)
       nextOffset = more.next
       bytes += more.slice.length
     }
-    const rest = { from: nextOffset, bytesMax: query.bytesMax - bytes }
-    const mayContinue = bytes > 0 && layout === log.layout && query.readsAhead === true
-    const newest = mayContinue ? log.tail.read(rest, readLimitOf(log, query), false) : undefined
-    if (newest === undefined) return { slices, nextOffset, bytes }
-    return { ...newest, slices: slices.concat(newest.slices), bytes: bytes + newest.bytes }
+    const all = { slices, nextOffset, bytes }
+    return layout === log.layout ? withTail(log, query, all) : all
   }
 
-  async #readOnce(log: LogState, query: LogQuery): Promise<LogRead> {
+  async #readOnce(log: LogState, query: LogQuery): Promise<DiskRead> {
     for (let attempt = 1; ; attempt++) {
       const { layout, tableEnd } = log
       assertInRange(log, query.from)
@@ -144,6 +165,9 @@ export class LogReader {
       // For a sequential reader, read a full 1 MiB however small its requests are. The next ones then hit the cache.
       const bytesMax = this.#readCache.hasRangeEndingAt(log, from) ? extentBytesMax : query.bytesMax
       const extents = await this.#extentsFor(log, { from, bytesMax })
+      const mayCopy = !verifiesBodies && layout === log.layout && tableEnd === log.tableEnd
+      const copied = mayCopy ? this.#copy(log, query, extents) : undefined
+      if (copied !== undefined) return { ...copied, isCopied: true }
       const spans = contiguousSpans(log, extents, { from, bytesMax })
       const [bytes, ...following] = await this.#readSpans(log, spans, { layout, verifiesBodies })
       // Retention advanced the start past `from` during the read. Return the bytes, unless erasure has reached them.
@@ -308,16 +332,24 @@ export class LogReader {
    * Returns the extents starting at `from`: from the cache if it has enough, otherwise from one table seek. Even a limit
    * of 0 bytes needs one extent, or the caller would find nothing to read.
    */
-  async #extentsFor(log: LogState, { from, bytesMax }: LogQuery): Promise<readonly Extent[]> {
-    const known = this.#extentCache.find(log, from)
-    const isAll = known.at(-1)?.next === log.tableEnd
-    if (isAll || lengthOf(known) >= Math.max(1, Math.min(bytesMax, extentBytesMax))) return known
+  async #extentsFor(log: LogState, query: LogQuery): Promise<readonly Extent[]> {
+    const known = this.#knownExtents(log, query)
+    if (known !== undefined) return known
     const { layout, tableEnd } = log
-    const extents = await this.#extentsAt(log, from, extentsPerSeek)
+    const extents = await this.#extentsAt(log, query.from, extentsPerSeek)
     // Do not cache rows beyond that end. They await truncation, and other records will reuse their offsets.
     const stable = extents.filter(({ next }) => next <= tableEnd)
     if (stable.length > 0) this.#extentCache.put(log, { layout, extents: stable })
     return extents
+  }
+
+  /** Returns undefined if the query needs a table seek. */
+  #knownExtents(log: LogState, { from, bytesMax }: LogQuery): readonly Extent[] | undefined {
+    if (from >= log.tableEnd) return log.placedFrom(from, extentsPerSeek)
+    const known = this.#extentCache.find(log, from)
+    const isAll = known.at(-1)?.next === log.tableEnd
+    const isEnough = isAll || lengthOf(known) >= Math.max(1, Math.min(bytesMax, extentBytesMax))
+    return isEnough ? known : undefined
   }
 
   /** Looks up extents, omitting rows that await truncation, because their bytes may be corrupt. */
@@ -402,11 +434,22 @@ function lengthOf(extents: readonly Extent[]): number {
 
 function sliceRead(bytes: Uint8Array, { from, bytesMax }: LogQuery, upTo: Offset): LogRead {
   const found = sliceRun(bytes, from, { upTo, bytesMax, atLeastOne: true })
-  return found === undefined ? emptyRead(from) : readOf(found)
+  if (found === undefined) return emptyRead(from)
+  retainSlice(found.slice)
+  return readOf(found)
+}
+
+/** Continues a consumer's read in the tail, if that has the following batches. */
+function withTail(log: LogState, query: LogQuery, read: LogRead): LogRead {
+  const { slices, nextOffset, bytes } = read
+  if (bytes === 0 || query.readsAhead !== true) return read
+  const rest = { from: nextOffset, bytesMax: query.bytesMax - bytes }
+  const newest = log.tail.read(rest, readLimitOf(log, query), false)
+  if (newest === undefined) return read
+  return { ...newest, slices: slices.concat(newest.slices), bytes: bytes + newest.bytes }
 }
 
 function readOf({ slice, next }: BatchSlice): LogRead {
-  retainSlice(slice)
   return { slices: [slice], nextOffset: next, bytes: slice.length }
 }
 

@@ -4,7 +4,7 @@
  * found in the log.
  */
 import { present } from '../../../base/assert.ts'
-import { releaseSlice } from '../../../base/buffer-refcount.ts'
+import { releaseSlice, retainSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type LogState } from './log-state.ts'
 import { type BatchSlice, indexRun, type RunBoundary, type SliceLimit, sliceRun } from './run.ts'
@@ -14,6 +14,8 @@ export interface ReadRange {
   readonly first: Offset
   readonly next: Offset
   readonly bytes: Uint8Array
+  /** Evicts the range once its last batch is read. The next read then reuses memory that the CPU still caches. */
+  readonly isTransient?: boolean
 }
 
 interface CachedRange extends ReadRange {
@@ -45,10 +47,19 @@ export class ReadCache {
     return this.#find(log, at) !== undefined
   }
 
-  /** Applies `sliceRun` to the cached range that contains `from`. */
+  /** Applies `sliceRun` to the cached range that contains `from`, and retains the result for the caller. */
   slice(log: LogState, from: Offset, limit: SliceLimit): BatchSlice | undefined {
     const range = this.#find(log, from)
-    return range && sliceRun(range.bytes, from, limit, (range.index ??= indexRun(range.bytes)))
+    if (range === undefined) return undefined
+    const { first, next, bytes } = range
+    const isWhole = from === first && next <= limit.upTo && bytes.length <= limit.bytesMax
+    const part = isWhole
+      ? { slice: bytes.subarray(), next }
+      : sliceRun(bytes, from, limit, (range.index ??= indexRun(bytes)))
+    if (part === undefined) return undefined
+    retainSlice(part.slice)
+    if (range.isTransient === true && part.next === next) this.#evict(range)
+    return part
   }
 
   #find(log: LogState, from: Offset): CachedRange | undefined {
@@ -69,9 +80,9 @@ export class ReadCache {
   }
 
   /** Takes ownership of a range, and evicts the least recently used ranges if necessary. */
-  put(log: LogState, { first, next, bytes }: ReadRange): void {
+  put(log: LogState, { first, next, bytes, isTransient = false }: ReadRange): void {
     const { layout, damaged } = log
-    const range = { first, next, bytes, log, layout, damaged, index: undefined }
+    const range = { first, next, bytes, isTransient, log, layout, damaged, index: undefined }
     const ofLog = this.#byLog.get(log) ?? []
     this.#byLog.set(log, ofLog)
     ofLog.push(range)

@@ -37,6 +37,8 @@ export class SimDisk {
   readonly volumeBytes = new Map<string, number>()
   /** Multiplier for the latency of every operation. */
   latencyFactor = 1
+  /** The probability that `File.readCached` finds its bytes in the page cache. */
+  cachedFraction = 0
   /** Added to the latency. `path` is empty unless the operation writes or syncs a file. */
   extraLatencyMs: ((operation: string, path: string) => number) | undefined
   readonly #hangs = new Set<{ readonly prefix: string; readonly waiting: (() => void)[] }>()

@@ -1,9 +1,11 @@
 /** The file store port of one simulated process, backed by its machine's disk. Every operation takes virtual time. */
 import { assert } from '../../../base/assert.ts'
+import { concatBytes } from '../../../base/bytes.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import {
   type DirectoryLock,
   type File,
+  type FileRange,
   type FileStore,
   type OpenFileOptions,
   type FileWrite,
@@ -192,6 +194,16 @@ class SimFile implements File {
       this.#target.disk.faults.throwIfDue('read', this.#path)
       return this.#inode.read(position, length)
     })
+  }
+
+  readCached(ranges: readonly FileRange[]): Uint8Array | undefined {
+    const { cachedFraction, random } = this.#target.disk
+    if (this.#isClosed || this.#options.readsCached !== true || cachedFraction === 0)
+      return undefined
+    if (!random.chance(cachedFraction)) return undefined
+    if (ranges.some(({ position, length }) => position + length > this.#inode.size))
+      return undefined
+    return concatBytes(ranges.map(({ position, length }) => this.#inode.read(position, length)))
   }
 
   submit({ position, slices }: FileWrite, listener: WriteListener): void {

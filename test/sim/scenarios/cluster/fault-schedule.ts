@@ -53,6 +53,9 @@ export class FaultSchedule {
     this.#faultyNode = cluster.nodes[random.below(cluster.nodes.length)]
     const { directories } = shape
     this.#faultyDirectory = directories[random.fork('directory').below(directories.length)] ?? ''
+    const ofPageCache = random.fork('page cache')
+    for (const { machine } of this.#cluster.nodes)
+      machine.disk.cachedFraction = ofPageCache.below(3) / 2
   }
 
   /** Returns the number of injected faults by kind. */

@@ -154,6 +154,7 @@ class StorageRun {
   async #round(directory: LogDirectory, random: Random): Promise<void> {
     const { disk } = this.#fixture.machine
     disk.latencyFactor = random.chance(0.2) ? 8 : 1
+    disk.cachedFraction = random.fork('page cache').below(3) / 2
     const fault = random.chance(0.45) ? drawFault(random, 60) : undefined
     const hasFaultOccurred = this.#inject(fault)
     const actors = this.#models.map(

@@ -251,6 +251,7 @@ test.each(
     const random = seededRandom(seed)
     const settings = { tailCacheBytes: random.chance(0.5) ? 0 : 24_576 }
     const world = new StorageFixture({ seed, host, settings })
+    world.machine.disk.cachedFraction = (seed % 3) / 2
     await world.scheduler.run(async () => {
       await world.format()
       const directory = await world.open()
