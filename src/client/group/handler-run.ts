@@ -8,6 +8,7 @@
  * another. A record is done only when its handler's writes are acknowledged, which the next handler does not wait for.
  */
 import { offset } from '../../base/id.ts'
+import { isReadOnlySerde } from '../../base/serde.ts'
 import { murmur2 } from '../core/murmur2.ts'
 import { type PartitionReader } from '../core/partition-reader.ts'
 import { type Clock } from '../../ports/clock.ts'
@@ -15,7 +16,7 @@ import { Notifier } from '../../runtime/notifier.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
 import {
   BatchIterator,
-  type ConsumedRecord,
+  ConsumedRecord,
   type RecordRestorer,
   restorerOf,
 } from '../consumer/consumed-record.ts'
@@ -185,8 +186,12 @@ export class HandlerRun<K, V> {
     const range = { from: position, to: stored.nextOffset }
     collector.traceReceive(source, [opened], range)
     const records = new BatchIterator(source, [opened], range)
-    // A handler may modify the record's bytes, so retries and dead-letter records use a copy.
-    const host = this.#hostOf({ partition, owner }, signals, restorerOf(source, [opened]))
+    // A serde or a handler may modify the bytes that it is given, so retries and dead-letter records then need a backup.
+    const isExposed = !isReadOnlySerde(handle.key) || !isReadOnlySerde(handle.value)
+    const restore: RecordRestorer<K, V> = isExposed
+      ? restorerOf(source, [opened])
+      : (record) => ConsumedRecord.copyOf(record)
+    const host = this.#hostOf({ partition, owner }, signals, restore)
     const memory = opened.decompressed ?? stored.bytes
     await executor.feed(() => {
       const record = isCurrent() ? records.nextRecord() : undefined

@@ -1,4 +1,5 @@
 /** One attempt at a record: deserializes it and calls the handler. Every kind of run calls its handler through here. */
+import { copyOf } from '../../base/deep-copy.ts'
 import { type Timer } from '../../ports/clock.ts'
 import { offAbort, onAbort } from '../../runtime/on-abort.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -11,7 +12,8 @@ import { type Failure } from './retry-policy.ts'
 
 /** Returns the record with its key and value deserialized, or the failure if a serde throws. */
 export function decode<K, V>(record: ConsumedRecord<K, V>): HandledRecord<K, V> | Failure {
-  const { topic, partition, offset, timestampMs, headers } = record
+  const { topic, partition, offset, timestampMs, headers: views } = record
+  const headers = views.length === 0 ? views : copyOf(views) // the handler may modify them
   try {
     const { key, value } = record
     return { topic, partition, offset, timestampMs, key, value, headers }
