@@ -34,6 +34,7 @@ async function compileLibrary() {
     ...entries.map((entry) => `${entry.source}.ts`),
     'features/streams/sdk/thread.ts',
     'features/queues/sdk/lock-thread.ts',
+    'features/queues/sdk/handler-thread.ts',
   ]
   await compile(source, files, { rootDir: '.', outDir: '..' })
   rmSync(source, { recursive: true })

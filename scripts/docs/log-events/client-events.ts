@@ -99,6 +99,11 @@ export const handlersEvents: LogEvents = {
     'The locks of running jobs expired, so other workers may receive them.',
     'Check the connection to the brokers, and whether the process was frozen or its event loop stuck. Raise `lockMs` if needed.',
   ),
+  'queue-thread-replaced': warn(
+    'waits',
+    'A thread of a job handler ended outside any job, or could not load its module again. The worker starts another.',
+    'Fix the error in the reason. It usually comes from a timer or a connection that the module has started.',
+  ),
   'queue-job-too-new': warn(
     'waits',
     'A job was added with a higher `version` than this worker has. It waits for a newer worker, and uses no attempt.',

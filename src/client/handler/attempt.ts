@@ -8,7 +8,7 @@ import { SluiceError } from '../errors.ts'
 import { classifyHandlerError, sluiceCauseOf } from './error-classification.ts'
 import { type HandledRecord } from './options.ts'
 import { ProcessSpan, type TracedRecord } from './process-span.ts'
-import { type Failure } from './retry-policy.ts'
+import { type Failure, uncountedDelayMs } from './retry-policy.ts'
 
 /** Returns the record with its key and value deserialized, or the failure if a serde throws. */
 export function decode<K, V>(record: ConsumedRecord<K, V>): HandledRecord<K, V> | Failure {
@@ -33,6 +33,8 @@ export interface AttemptRules {
   readonly onFailed: (record: object, failure: Failure) => void
   /** Called when a handler has ignored its time limit, and is no longer awaited. */
   readonly onAbandoned: (error: SluiceError) => void
+  /** Whether a record may still wait this long without using an attempt. Default: always. */
+  readonly mayWait?: (record: object, waitMs: number) => boolean
 }
 
 export interface TimeLimit extends Pick<AttemptRules, 'onAbandoned'> {
@@ -98,8 +100,16 @@ export function runAttempt<R extends object, C extends AttemptContext>(
     // A shutdown has closed a producer under the handler. That is no failure, and the next run repeats the attempt.
     const isShutdown = rules.isStopping() && sluiceCauseOf(error)?.code === 'CLOSED'
     const outage = rules.cluster.waits.clusterReason(startedAtMs)
-    const errorClass = isShutdown ? 'transient' : classifyHandlerError(error, outage)
-    const failure: Failure = { error, errorClass, attemptCount, span }
+    const delayMs = uncountedDelayMs(error)
+    const waits = delayMs !== undefined && (rules.mayWait?.(record, delayMs) ?? true)
+    const errorClass = isShutdown || waits ? 'transient' : classifyHandlerError(error, outage)
+    const failure: Failure = {
+      error,
+      errorClass,
+      attemptCount,
+      span,
+      ...(waits && { waitMs: delayMs }),
+    }
     // A handler that was signaled to stop has not failed either.
     if (!isShutdown && !isAborted(context)) rules.onFailed(record, failure)
     return failure

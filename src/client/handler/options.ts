@@ -34,7 +34,7 @@ export type FailureAction = 'dead-letter' | 'skip' | 'stop'
 export interface AttemptInfo {
   /** The attempt number, starting at 1. */
   readonly attempt: number
-  /** True for a transient error, such as a cluster outage. The attempt is repeated under the same number. */
+  /** True for a transient error, such as a cluster outage, and for a wait that uses no attempt. The attempt is repeated under the same number. */
   readonly isTransient: boolean
 }
 

@@ -54,6 +54,11 @@ export class PendingWrites {
     return this.#count > 0 || this.#failure !== undefined
   }
 
+  /** Whether `close` could still report a failure of the writes so far. */
+  get mayFail(): boolean {
+    return this.isUnsettled || this.#rejected?.some(({ call }) => !call.isObserved) === true
+  }
+
   begin(): void {
     this.#count += 1
   }

@@ -11,6 +11,9 @@ import { SluiceError } from '../errors.ts'
 
 export const defaultBackoff: BackoffOptions = { initialMs: 200, maxMs: 30_000 }
 
+/** No count of attempts ends such waits, so they must not be a busy loop. */
+const uncountedDelayMsMin = 100
+
 /** The failure options of a run, with defaults applied. */
 export interface RetryPolicy {
   readonly attempts: number
@@ -32,6 +35,8 @@ export interface Failure {
   readonly attemptCount: number
   /** The span of the attempt, in which the failure callbacks run. */
   readonly span?: ProcessSpan | undefined
+  /** Set if the handler has chosen to wait this long without using an attempt. The error is then transient. */
+  readonly waitMs?: number | undefined
 }
 
 /** `retry` starts the next attempt. `repeat` runs the same attempt again, so it does not count. */
@@ -104,7 +109,7 @@ export function defaultAction({ errorClass }: Failure, policy: RetryPolicy): Fai
 /**
  * Thrown by a handler to fail the attempt and set the delay before the next one, for example from a `Retry-After`
  * header. The delay replaces `retry.backoff`, and `retry.when` is not called. The attempt counts toward
- * `retry.attempts`.
+ * `retry.attempts`, unless `usesAttempt` is false.
  *
  * @example
  * if (response.status === 429) throw new RetryAfterError(Number(response.headers.get('retry-after') ?? 30) * 1000)
@@ -114,20 +119,32 @@ export class RetryAfterError extends Error {
   override readonly name = 'RetryAfterError'
   /** The delay before the next attempt, in ms. */
   readonly delayMs: number
+  /** If false, the same attempt is repeated after the delay, which is then at least 100 ms. Default true. */
+  readonly usesAttempt: boolean
 
   /** A negative `delayMs` counts as 0. Throws `INVALID_ARGUMENT` unless it is a finite number. */
-  constructor(delayMs: number, options: { readonly cause?: unknown } = {}) {
+  constructor(
+    delayMs: number,
+    options: { readonly cause?: unknown; readonly usesAttempt?: boolean } = {},
+  ) {
     if (!Number.isFinite(delayMs)) {
       const message = `the delay of a RetryAfterError is ${String(delayMs)}, it must be a finite number of ms`
       throw new SluiceError('INVALID_ARGUMENT', message, options)
     }
     // The message omits the delay, because dead-letter records are counted by reason.
     super('the handler requested a later attempt', options)
-    this.delayMs = Math.max(0, delayMs)
+    this.usesAttempt = options.usesAttempt !== false
+    this.delayMs = Math.max(this.usesAttempt ? 0 : uncountedDelayMsMin, delayMs)
   }
 }
 
 /** The delay that the handler chose, even if its error was wrapped as the `cause` of another. */
 export function requestedDelayMs(error: unknown): number | undefined {
   return causeChainOf(error).find((cause) => cause instanceof RetryAfterError)?.delayMs
+}
+
+/** The same, but undefined if the delay uses an attempt. */
+export function uncountedDelayMs(error: unknown): number | undefined {
+  const request = causeChainOf(error).find((cause) => cause instanceof RetryAfterError)
+  return request?.usesAttempt === false ? request.delayMs : undefined
 }

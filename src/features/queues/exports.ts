@@ -2,7 +2,11 @@
 export { type AddedJob, type JobQueue } from './client/jobs/job-queue.ts'
 export {
   type AddJobOptions,
+  type JobBatchHandler,
+  type BatchJob,
+  type WorkBatchOptions,
   type JobDetails,
+  type JobHandler,
   type JobQueueOptions,
   type JobSchedule,
   type JobWorker,

@@ -1,7 +1,9 @@
 /**
- * Renews a queue worker's locks while its event loop is blocked, which only another thread can do. A host without
- * threads has no keeper, and a blocked worker then loses its locks after `lockMs`.
+ * The threads of a queue worker. The lock keeper renews its locks while its event loop is blocked, and a pool runs its
+ * handler. A host without threads has neither, and a blocked worker then loses its locks after `lockMs`.
  */
+import { type SluiceError } from '../../client/errors.ts'
+import { type Notifier } from '../../runtime/notifier.ts'
 import { type ShareFetchRequest } from './core/api/share-groups.ts'
 
 /** A member of a share group, and the topics in which it may hold locks. */
@@ -24,9 +26,68 @@ export interface LockKeeper {
   readonly update: (id: string, plan: LockPlan | undefined) => void
 }
 
+/** A class of errors. */
+export interface ErrorConstructorLike {
+  /** The name of the class. */
+  readonly name: string
+  /** The prototype of its instances. */
+  readonly prototype: Error
+}
+
+export interface PoolSpec {
+  /** The URL of the module whose default export is the handler. */
+  readonly module: string
+  readonly count: number
+  readonly memoryMbMax: number | undefined
+  readonly errorClasses: readonly ErrorConstructorLike[]
+  readonly storesResults: boolean
+  /** Called when a thread has failed outside any job. */
+  readonly onReplaced: (reason: string) => void
+}
+
+interface PooledAttempt {
+  readonly signal: AbortSignal
+  readonly attempt: number
+  readonly reportProgress: (progress: unknown) => void
+}
+
+interface PooledSettlement {
+  readonly signal: AbortSignal
+  readonly complete: (result: unknown) => void
+  readonly fail: (error: unknown) => void
+}
+
+/** A job of one call. `fields` are cloned for the thread. */
+export interface PooledJob extends Omit<PooledAttempt, 'signal'> {
+  readonly fields: object
+  readonly batched?: PooledSettlement
+}
+
+/** The threads of one worker. */
+export interface HandlerPool {
+  readonly hasIdleThread: boolean
+  /** Notified when a thread has become idle. */
+  readonly changed: Notifier
+  /** Starts the threads. `fail` is called if the module cannot be loaded. */
+  readonly start: (fail: (error: SluiceError) => void) => void
+  /** The handlers of `work` and `workBatch`. When their signal aborts, they end the thread. */
+  readonly run: (job: object, context: PooledAttempt) => Promise<unknown>
+  readonly runBatch: (
+    jobs: readonly (PooledAttempt & PooledSettlement)[],
+    context: { readonly signal: AbortSignal },
+  ) => Promise<void>
+  readonly close: () => Promise<void>
+}
+
+export interface HandlerThreads {
+  readonly open: (spec: PoolSpec) => HandlerPool
+}
+
 declare module '../../client/cluster/cluster-view.ts' {
   interface ClientPorts {
     /** Renews the locks of a queue worker whose event loop is blocked. */
     readonly lockKeeper?: LockKeeper
+    /** Runs the handlers of queue workers in threads. */
+    readonly handlerThreads?: HandlerThreads
   }
 }

@@ -50,6 +50,6 @@ export async function openJobs<T, R>(
     jobProducers.getOrInsertComputed(client, () => client.producer({ lingerMs: 0 }))
   const queue = <V>(topic: TopicHandle<string, V>, given: QueueOptions): Queue<string, V> =>
     openQueue(client, topic, given)
-  const deps = { admin, declarer, producer, queue, telemetry: cluster.ports.telemetry }
+  const deps = { admin, declarer, producer, queue, ports: cluster.ports }
   return new JobQueue(deps, { name, declared }, options)
 }

@@ -8,6 +8,7 @@ import { type ScheduleInput } from '../schedules/schedule-admin.ts'
 import {
   type QueueOptions,
   type QueueRunOptions,
+  type ResultContext,
   type ResultOptions,
 } from '../worker/queue-options.ts'
 
@@ -88,6 +89,26 @@ export interface RunningJob<T> {
   readonly timestampMs: number
 }
 
+/** Processes one job, and returns its result. */
+export type JobHandler<T, R = unknown> = (
+  job: RunningJob<T>,
+  context: ResultContext,
+) => R | Promise<R>
+
+/** A job in a batch. Its `signal` aborts if this job is cancelled or loses its lock, and at the end of a shutdown. */
+export interface BatchJob<T, R = unknown> extends RunningJob<T>, ResultContext {
+  /** Completes the job now, with its result. Throws `INVALID_ARGUMENT` if it is settled already. */
+  readonly complete: (result?: R) => void
+  /** Fails the job's attempt now, as if a handler had thrown `error`. Throws `INVALID_ARGUMENT` if it is settled already. */
+  readonly fail: (error: unknown) => void
+}
+
+/** Processes a batch. `signal` aborts after `handlerTimeoutMs`, and once the signals of all unsettled jobs have. */
+export type JobBatchHandler<T, R = unknown> = (
+  jobs: readonly BatchJob<T, R>[],
+  context: { readonly signal: AbortSignal },
+) => unknown
+
 /** A job and its state at the time of a lookup. `JSON.stringify` keeps all of it. */
 export interface JobDetails<T, R> extends Pick<
   JobInfo,
@@ -118,6 +139,18 @@ export interface WorkOptions<T = unknown>
     Pick<QueueOptions, 'lockMs' | 'stopTimeoutMs' | 'stuckAfterMs'> {
   /** Called after every failed attempt. Default: none. */
   readonly onAttemptFailed?: (error: unknown, job: RunningJob<T>, info: AttemptInfo) => unknown
+  /** For a handler in threads: the heap limit of each thread, in MB, at least 16. Default: that of Node.js. */
+  readonly threadMemoryMbMax?: number
+  /** For a handler in threads: the classes that its errors keep, for `instanceof` in `retry.when` and `onAttemptFailed`. Default: none. */
+  readonly errorClasses?: readonly (abstract new (...args: never[]) => Error)[]
+}
+
+/** Options of `workBatch`. Here `concurrency` counts batches, and `handlerTimeoutMs` limits a whole batch. */
+export interface WorkBatchOptions<T = unknown> extends WorkOptions<T> {
+  /** Maximum number of jobs in a batch, up to 1,000. */
+  readonly size: number
+  /** How long the first job of a batch waits for more, in ms, up to 60 000. Default 0. */
+  readonly waitMs?: number
 }
 
 /** A running worker. */

@@ -1,13 +1,13 @@
 /** Implements `client.jobs`. It holds no job state: each method calls the producer, a worker or the admin client. */
 import { queueDefaults } from '../../../../config/client-defaults.ts'
 import { deadJobsTopic, queueOf } from '../../../../cluster/ownership/core/names.ts'
-import { type Telemetry } from '../../../../ports/telemetry.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { type Admin } from '../../../../client/admin/admin.ts'
+import { type ClientPorts } from '../../../../client/cluster/cluster-view.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { isCancelledOrClosed } from '../../../../client/errors.ts'
 import { rejectOption } from '../../../../client/handler/options.ts'
-import { checkIsObject, checkNames, checkSelector } from '../../../../client/option-checks.ts'
+import { checkIsObject, checkSelector } from '../../../../client/option-checks.ts'
 import { type Producer } from '../../../../client/producer/producer.ts'
 import { type TransactionWriter } from '../../../../client/producer/transaction.ts'
 import {
@@ -26,18 +26,21 @@ import {
   type RetriedJob,
 } from '../admin/jobs/job-types.ts'
 import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin.ts'
-import { type QueueOptions, type ResultContext } from '../worker/queue-options.ts'
+import { type QueueOptions } from '../worker/queue-options.ts'
 import { workerVersion } from '../worker/newer-jobs.ts'
-import { allowsLinger, type Queue } from '../worker/queue.ts'
+import { allowsLinger, execution, type Queue } from '../worker/queue.ts'
 import { JobCodec } from './job-codec.ts'
+import { checkWork, executionOf, type Work } from './job-handlers.ts'
 import {
   type AddJobOptions,
+  type JobBatchHandler,
+  type WorkBatchOptions,
   type JobDetails,
+  type JobHandler,
   type JobQueueOptions,
   type JobSchedule,
   type JobWorker,
   type RetryOptions,
-  type RunningJob,
   type WorkOptions,
 } from './job-queue-types.ts'
 import { type DeclaredQueue, type QueueDeclarer } from './queue-declarer.ts'
@@ -46,28 +49,12 @@ import { runOptionsOf } from './queue-definition.ts'
 interface JobQueueDeps {
   readonly admin: Admin
   readonly declarer: (call: CallOptions) => QueueDeclarer
-  readonly telemetry: Pick<Telemetry, 'log'>
+  readonly ports: ClientPorts
   /** The producer that all job queues of a client share. */
   readonly producer: () => Producer
   readonly queue: <V>(topic: TopicHandle<string, V>, options: QueueOptions) => Queue<string, V>
 }
 
-const workNames = [
-  'signal',
-  'concurrency',
-  'rateLimit',
-  'handlerTimeoutMs',
-  'onAttemptFailed',
-  'lockMs',
-  'stopTimeoutMs',
-  'stuckAfterMs',
-]
-const workHints = Object.fromEntries(
-  ['retry', 'results', 'ttlMs', 'priorities', 'orderBy'].map((name) => [
-    name,
-    `use client.jobs(name, { ${name} })`,
-  ]),
-)
 /** `addMany` has this many jobs in flight, so that a long list does not fill the producer's buffer. */
 const addConcurrency = 1000
 const lookupConcurrency = 8
@@ -153,31 +140,42 @@ export class JobQueue<T = unknown, R = unknown> {
   /**
    * Starts a worker. A job is completed when `handler` returns, is retried if it throws, and is dead after its last
    * attempt. Unless the program handles `done`, an error that stops the worker is an unhandled rejection.
+   * With the URL of a module, its default export runs in `concurrency` threads.
    */
-  work(
-    handler: (job: RunningJob<T>, context: ResultContext) => R | Promise<R>,
-    options: WorkOptions<T> = {},
-  ): JobWorker {
-    if (typeof (handler as unknown) !== 'function')
-      rejectOption('work requires a handler function: work(async (job) => …)')
-    checkIsObject(options, '{ concurrency: 20 }')
-    checkNames('work', options, workNames, workHints)
-    return this.#codec === undefined
-      ? deferredWorker(this.#create({}), (codec) => this.#startWorker(codec, handler, options))
-      : this.#startWorker(this.#codec, handler, options)
+  work(handler: JobHandler<T, R> | URL, options: WorkOptions<T> = {}): JobWorker {
+    return this.#work({ method: 'work', handler, options })
   }
 
-  #startWorker(
-    codec: JobCodec<T>,
-    handler: (job: RunningJob<T>, context: ResultContext) => R | Promise<R>,
-    options: WorkOptions<T>,
-  ): JobWorker {
+  /**
+   * Like `work`, but `handler` receives up to `size` jobs at once, and may `complete` or `fail` each of them. The others
+   * are completed when it returns, and fail if it throws.
+   *
+   * @example
+   * rows.workBatch(async (jobs) => insert(jobs.map(({ value }) => value)), { size: 100, waitMs: 50 })
+   */
+  workBatch(handler: JobBatchHandler<T, R> | URL, options: WorkBatchOptions<T>): JobWorker {
+    return this.#work({ method: 'workBatch', handler, options })
+  }
+
+  #work(work: Work<T, R>): JobWorker {
+    checkWork(work, this.#deps.ports)
+    return this.#codec === undefined
+      ? deferredWorker(this.#create({}), (codec) => this.#startWorker(codec, work))
+      : this.#startWorker(this.#codec, work)
+  }
+
+  #startWorker(codec: JobCodec<T>, work: Work<T, R>): JobWorker {
+    const options: WorkOptions<T> & Partial<WorkBatchOptions<T>> = work.options
     const { name: group, definition, weights: priorities } = codec.queue
     const {
       lockMs = queueDefaults.lockMs,
       stopTimeoutMs = queueDefaults.stopTimeoutMs,
       stuckAfterMs = queueDefaults.stuckAfterMs,
       onAttemptFailed,
+      size: _size,
+      waitMs: _waitMs,
+      threadMemoryMbMax: _memory,
+      errorClasses: _classes,
       ...own
     } = options
     const queue = this.#deps.queue(codec.topicOf(), {
@@ -187,21 +185,22 @@ export class JobQueue<T = unknown, R = unknown> {
       stopTimeoutMs,
       stuckAfterMs,
     })
-    const internal = { [allowsLinger]: true, [workerVersion]: codec.workerVersion }
-    // Without `results`, `reportProgress` logs a warning that names the option.
-    const done = queue.run(
-      (record, context): unknown => handler(codec.runningJobOf(record), context as ResultContext),
-      {
-        ...own,
-        ...internal,
-        ...runOptionsOf(definition),
-        deadLetter: deadJobsTopic(group),
-        ...(onAttemptFailed && {
-          onAttemptFailed: (error, record, info) =>
-            onAttemptFailed(error, codec.runningJobOf(record), info),
-        }),
-      },
-    )
+    const { handler, ...calls } = executionOf(work, codec, this.#deps.ports)
+    const internal = {
+      [allowsLinger]: true,
+      [workerVersion]: codec.workerVersion,
+      [execution]: calls,
+    }
+    const done = queue.run(handler, {
+      ...own,
+      ...internal,
+      ...runOptionsOf(definition),
+      deadLetter: deadJobsTopic(group),
+      ...(onAttemptFailed && {
+        onAttemptFailed: (error, record, info) =>
+          onAttemptFailed(error, codec.runningJobOf(record), info),
+      }),
+    })
     const close = async (): Promise<void> => queue.close()
     return {
       done,
@@ -360,7 +359,7 @@ export class JobQueue<T = unknown, R = unknown> {
       if (this.#isLevel(name)) await admin.queues.purge(name, selection)
     const count = scheduled + waiting + running + retrying
     if (exact.some((state) => approximate.includes(state)))
-      this.#deps.telemetry.log('warn', 'purge-count-approximate', { group: this.name, count })
+      this.#deps.ports.telemetry.log('warn', 'purge-count-approximate', { group: this.name, count })
     return count
   }
 

@@ -87,7 +87,7 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
   if (priorities !== undefined) checkPriorities(priorities)
   configsOf({ concurrency, rateLimit })
   checkQueueRun(() => undefined, runOptionsOf(options))
-  checkNames('retry', retry ?? {}, retryNames)
+  checkNames('retry', retry ?? {}, [...retryNames, 'waitMsMax'])
   const problem = durationProblem('deduplicationWindowMs', deduplicationWindowMs, 1)
   if (problem !== undefined) rejectOption(problem)
   if (version === undefined && sharedNames.every((name) => options[name] === undefined))

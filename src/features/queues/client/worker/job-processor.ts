@@ -17,7 +17,12 @@ import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
 import { type ConsumedRecord } from '../../../../client/consumer/consumed-record.ts'
 import { SluiceError } from '../../../../client/errors.ts'
-import { decode, runAttempt, startSpan } from '../../../../client/handler/attempt.ts'
+import {
+  type AttemptRules,
+  decode,
+  runAttempt,
+  startSpan,
+} from '../../../../client/handler/attempt.ts'
 import { reasonOf } from '../../../../client/handler/dead-letter.ts'
 import {
   FailureHandler,
@@ -30,11 +35,10 @@ import {
   type Failure,
   nextStep,
   queuePolicy,
-  type RetryStep,
 } from '../../../../client/handler/retry-policy.ts'
 import { type TopicHandle } from '../../../../client/topic-handle.ts'
 import { type Admission } from './admission.ts'
-import { type Job, JobContext } from './job.ts'
+import { type Job, JobContext, type StartGate } from './job.ts'
 import { failureReport, JobReporter, lostLockError } from './job-reporter.ts'
 import { deferralMs, jobVersionOf, workerVersion } from './newer-jobs.ts'
 import { type QueuedRecord, type QueueHandler, type QueueRunOptions } from './queue-options.ts'
@@ -77,6 +81,7 @@ const crashCountMin = 3
 /** The next worker must find a job expired, although its clock may be behind. */
 const expiryMarginMs = 1000
 const lostLockLogMs = 10_000
+const defaultWaitMsMax = 7 * 86_400_000
 
 const accept: AckDecision = { type: 'accept' }
 /** Returns a record to the broker without counting the delivery. */
@@ -90,6 +95,7 @@ export function needsRetryTopic(options: FailureOptions): boolean {
 }
 
 export class JobProcessor<K, V> {
+  readonly attemptRules: AttemptRules
   readonly #deps: JobProcessorDeps<K, V>
   /** The last delivery of a record whose last attempt is not known to have started. It is processed in isolation. */
   readonly #isolatedAttempt: number
@@ -115,6 +121,11 @@ export class JobProcessor<K, V> {
     const isStopping = (): boolean => deps.ending.aborted
     this.#isolatedAttempt = Math.max(policy.attempts, crashCountMin) + 1
     this.#failures = new FailureHandler({ cluster, group, options, policy, isStopping })
+    const { waitMsMax = defaultWaitMsMax } = options.retry ?? {}
+    // A job's age needs no stored state, so the limit survives every crash, failover and eviction.
+    const mayWait = ({ timestampMs = -1 }: { timestampMs?: number }, waitMs: number): boolean =>
+      cluster.ports.clock.wallMs() + waitMs <= timestampMs + waitMsMax
+    this.attemptRules = { ...this.#failures.attemptRules, mayWait }
   }
 
   /**
@@ -132,10 +143,14 @@ export class JobProcessor<K, V> {
    * Processes a record. Rejects if its last failure stops the run. Transient errors are retried here, under the same
    * lock and as the same attempt.
    */
-  async process(job: Job<K, V>, channel: JobChannel<K, V>): Promise<AckDecision> {
+  async process(
+    job: Job<K, V>,
+    channel: JobChannel<K, V>,
+    gate?: StartGate<K, V>,
+  ): Promise<AckDecision> {
     const { cluster, admission, ending } = this.#deps
     const { clock, entropy } = cluster.ports
-    const rules = this.#failures.attemptRules
+    const rules = this.attemptRules
     const { attempts } = this.#failures.policy
     let sinceMs: number | undefined
     for (let repeatCount = 0; ; repeatCount++) {
@@ -166,11 +181,19 @@ export class JobProcessor<K, V> {
         await channel.announce(job, ending)
         if (ending.aborted || job.isAborted()) return returnUncounted
       }
+      for (let held = gate?.pass(job); held !== undefined; held = gate?.pass(job)) {
+        await held
+        if (ending.aborted || job.isAborted()) return returnUncounted
+      }
       if (job.reportsStart && repeatCount === 0) channel.reportStart(job)
       const queued = queuedRecordOf(decoded, original)
       const context = new JobContext(job, attempt, this.#reporter.ignoreProgress)
       const span = startSpan(queued, attempt, rules)
-      const handler = this.#reporter.recording(this.#deps.handler, job, report)
+      const handler = this.#reporter.recording(
+        gate?.handlerOf?.(job) ?? this.#deps.handler,
+        job,
+        report,
+      )
       const outcome = runAttempt(handler, { record: queued, context, span }, rules)
       const failure = outcome === undefined ? undefined : await outcome
       if (failure === undefined) {
@@ -183,8 +206,8 @@ export class JobProcessor<K, V> {
       if (step?.type === 'give-up') return this.#reject(job, failure, report)
       span?.end(failure)
       if (step === undefined) return returnUncounted
-      if (step.type === 'retry')
-        return this.#retry(job, step, attempt, failureReport(report, failure.error))
+      if (step.type === 'retry' || failure.waitMs !== undefined)
+        return this.#retry(job, failure, delayMsOf(step, attempt - 1, entropy), report)
       sinceMs ??= clock.nowMs()
       this.#failures.reportTransient(record, failure.error, sinceMs)
       const timeout = { clock, ms: delayMsOf(step, repeatCount, entropy) }
@@ -352,19 +375,22 @@ export class JobProcessor<K, V> {
     cluster.ports.telemetry.log('warn', 'retry-topic-shared', { group, reason })
   }
 
+  /** A wait that uses no attempt returns the delivery, and is otherwise like a backoff. */
   async #retry(
     job: Job<K, V>,
-    step: RetryStep,
-    priorAttempts: number,
-    report: JobReport,
+    failure: Failure,
+    exactDelayMs: number,
+    attemptReport: JobReport,
   ): Promise<AckDecision> {
+    const isCounted = failure.waitMs === undefined
+    const priorAttempts = failure.attemptCount - Number(!isCounted)
+    const [delayMs, report] = [Math.ceil(exactDelayMs), failureReport(attemptReport, failure.error)]
     const release = (waitMs: number): AckDecision => ({
-      type: 'release',
+      type: isCounted ? 'release' : 'return',
       waitMs,
       report,
     })
     const { cluster, group, producer, retryTopic, requireRetryTopic } = this.#deps
-    const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
     // A job that expires during its backoff must not block its key for the rest of it.
     if (job.isOrdered) return release(Math.min(delayMs, orderedWaitMsMax, this.#untilExpiryMs(job)))
     if (delayMs <= releaseWaitMsMax) return release(delayMs)

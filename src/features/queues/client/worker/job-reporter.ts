@@ -2,7 +2,6 @@
  * Builds what a worker reports about a job with its acknowledgements: errors, progress and results. It also finds out
  * whether a job was cancelled while it waited in the retry topic.
  */
-import { utf8 } from '../../../../base/bytes.ts'
 import { offset, partitionIndex } from '../../../../base/id.ts'
 import { type JobReport, lostLockFailure, progressBytesMax } from '../../core/api/jobs.ts'
 import { parseRecordId } from '../../../../protocol/core/record/record-id.ts'
@@ -11,10 +10,10 @@ import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
 import { isCancelledOrClosed, SluiceError } from '../../../../client/errors.ts'
 import { reasonOf } from '../../../../client/handler/dead-letter.ts'
-import { checkedJsonText } from '../../../../client/json-text.ts'
 import { type Job, type JobContext } from './job.ts'
 import { type QueueRunOptions } from './queue-options.ts'
 import { type OriginalRecord } from './retry-topic.ts'
+import { progressOf, storedJsonOf } from './stored-json.ts'
 
 interface ReporterDeps {
   readonly cluster: ClusterView
@@ -138,9 +137,7 @@ export class JobReporter<K, V> {
   ): (record: R, context: JobContext<K, V>) => unknown {
     if (this.#results === undefined) return handler
     const reportProgress = (value: unknown): void => {
-      const progress = encoded(value, progressBytesMax)
-      if (typeof progress === 'string')
-        throw new SluiceError('INVALID_ARGUMENT', `the progress ${progress}`)
+      const progress = progressOf(value, progressBytesMax)
       if (progress === undefined) return
       report.progress = progress
       const { job: retried, attempts = 0 } = report
@@ -160,7 +157,7 @@ export class JobReporter<K, V> {
   /** The job has succeeded, so a result that cannot be stored must not make it run again. */
   #noteResult(value: unknown, report: AttemptReport): void {
     const { cluster, group } = this.#deps
-    const result = encoded(value, this.#results?.bytesMax ?? 0)
+    const result = storedJsonOf(value, this.#results?.bytesMax ?? 0)
     if (typeof result !== 'string') {
       if (result !== undefined) report.result = result
       return
@@ -193,17 +190,4 @@ export function failureReport(
 ): JobReport {
   const failure = reasonOf(error).toWellFormed()
   return { attempts, failure, ...(job && { job }), ...(progress && { progress }) }
-}
-
-/** Returns JSON, or the predicate of a sentence that says why the value cannot be stored. */
-function encoded(value: unknown, bytesMax: number): Uint8Array | string | undefined {
-  if (value === undefined) return undefined
-  try {
-    const bytes = utf8(checkedJsonText(value))
-    return bytes.length <= bytesMax
-      ? bytes
-      : `has ${bytes.length} bytes of JSON, and at most ${bytesMax} are stored`
-  } catch (cause) {
-    return `cannot be stored as JSON: ${reasonOf(cause)}`
-  }
 }

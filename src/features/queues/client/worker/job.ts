@@ -19,6 +19,7 @@ import {
 import { SluiceError } from '../../../../client/errors.ts'
 import { openBatch, openedBatchOf } from '../../../../client/consumer/fetch-collector.ts'
 import { ConsumerSchemas } from '../../../../client/consumer/consumer-schemas.ts'
+import { type QueueHandler } from './queue-options.ts'
 import { hasSchemas } from '../../../../client/schema-binding.ts'
 
 /**
@@ -34,6 +35,14 @@ export interface JobSource<K, V> extends RecordSource<K, V> {
   readonly topicId: TopicId
   /** The index of its priority level in the run. */
   readonly level: number
+}
+
+/** Holds an attempt back just before its handler is called. */
+export interface StartGate<K, V> {
+  /** Returns undefined if the handler may be called now. Otherwise call it again when the result resolves. */
+  readonly pass: (job: Job<K, V>) => Promise<void> | undefined
+  /** Replaces the run's handler. */
+  readonly handlerOf?: (job: Job<K, V>) => QueueHandler<K, V>
 }
 
 export class Job<K, V> {
@@ -58,6 +67,8 @@ export class Job<K, V> {
   isLost = false
   /** True once a warning has reported that the handler is stuck. */
   isReportedStuck = false
+  /** Called after `abort`. Cheaper than a listener of `signal`. */
+  onAbort: (() => void) | undefined
   /** Restores the record from a backup that no handler sees. */
   readonly #restorer: RecordRestorer<K, V>
   /** Created lazily, because most handlers never read their signal. */
@@ -93,6 +104,7 @@ export class Job<K, V> {
     this.#isAborted = true
     this.#abortReason = reason
     this.#abort?.abort(reason)
+    this.onAbort?.()
   }
 
   /** Returns the record as it was fetched, even if a handler has modified its bytes. */

@@ -88,6 +88,11 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
   readonly retry?: Partial<NonNullable<RunOptions['retry']>> & {
     /** Topic for records whose backoff exceeds a minute. It is created when needed. Default: `TOPIC.GROUP.retry`. */
     readonly topic?: NamedTopic
+    /**
+     * A `RetryAfterError` with `usesAttempt: false` uses an attempt after all if the job would then be older than this
+     * many ms. Default 604 800 000, which is 7 days.
+     */
+    readonly waitMsMax?: number
   }
   /**
    * Dead-letter topic for records whose last attempt failed, as in `consumer.run`. It must exist. Default:
@@ -162,7 +167,8 @@ export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K
   const { concurrency, rateLimit, retry = {} } = options
   checkIsObject(retry, 'retry: { attempts: 5 }')
   checkNames('run', options, runNames, hints)
-  checkNames('retry', retry, [...retryNames, 'topic'], hints)
+  checkNames('retry', retry, [...retryNames, 'topic', 'waitMsMax'], hints)
+  checkCount('retry.waitMsMax', options.retry?.waitMsMax)
   checkCount('concurrency', concurrency)
   checkCount('ttlMs', options.ttlMs)
   if (options.results !== undefined) checkResults(options.results)

@@ -19,12 +19,13 @@ import { type SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
 import { positionOf } from '../../../../client/handler/failure-handler.ts'
 import { handlerSliceMs } from '../../../../client/cluster/deadline.ts'
 import { type Admission } from './admission.ts'
-import { type Job } from './job.ts'
+import { type Job, type StartGate } from './job.ts'
+import { type Batching, JobBatch } from './job-batch.ts'
 import { type AckDecision, returnUncounted, type JobProcessor } from './job-processor.ts'
 import { type QueueOptions } from './queue-options.ts'
 import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
 import { type ShareMember } from './share-member.ts'
-import { type LevelDemand, WeightedTurns } from '../../../../base/weighted-turns.ts'
+import { WaitingJobs } from './waiting-jobs.ts'
 
 /** One priority level. A queue without priorities has one. */
 export interface QueueLevel<K, V> {
@@ -41,9 +42,10 @@ interface FetchedLevel<K, V> extends QueueLevel<K, V> {
   readonly fetcher: ShareFetcher<K, V>
 }
 
-/** Processes jobs one after another. `job` is the one in progress. */
+/** Processes jobs, or batches of them, one after another. `job` or `batch` is the one in progress. */
 interface Runner<K, V> {
   job: Job<K, V> | undefined
+  batch: Job<K, V>[]
 }
 
 export interface QueueRunDeps<K, V> {
@@ -52,7 +54,10 @@ export interface QueueRunDeps<K, V> {
   readonly levels: readonly QueueLevel<K, V>[]
   readonly member: ShareMember
   readonly admission: Admission
+  /** The number of runners. */
   readonly concurrency: number
+  readonly batching: Batching<K, V> | undefined
+  readonly gate: StartGate<K, V> | undefined
   readonly lingerMs: number
   readonly handlerTimeoutMs: number | undefined
   /** Aborted when no more handlers may start: by the caller, or by this class after a failure. */
@@ -85,12 +90,6 @@ const abortedMsMax = 2000
 /** Time limit for the final acknowledgements. */
 const flushMs = 10_000
 
-/** The jobs from index `head` on are waiting. */
-interface Level<K, V> {
-  jobs: readonly Job<K, V>[]
-  head: number
-}
-
 export class QueueRun<K, V> {
   readonly #deps: QueueRunDeps<K, V>
   readonly #clock: Clock
@@ -102,7 +101,12 @@ export class QueueRun<K, V> {
   /** Notified when a runner runs out of records. */
   readonly #idle = new Notifier()
   readonly #waiting: WaitingJobs<K, V>
+  /** The jobs in progress, in a run without batches. */
   #runningCount = 0
+  /** The one batch that is being filled. Several would divide the jobs among them. */
+  #filling: readonly Job<K, V>[] | undefined
+  /** Notified when that batch should look at the waiting jobs again. */
+  readonly #arrivals = new Notifier()
   /** The record that is being processed in isolation. All others are returned meanwhile. */
   #isolated: Job<K, V> | undefined
   /** Count of recently processed records, which decays exponentially with working time. */
@@ -203,7 +207,7 @@ export class QueueRun<K, V> {
   }
 
   #running(): readonly Job<K, V>[] {
-    return [...this.#runners].flatMap(({ job }) => job ?? [])
+    return [...this.#runners].flatMap(({ job, batch }) => job ?? batch)
   }
 
   #pollSoon(ms = 0): void {
@@ -240,6 +244,7 @@ export class QueueRun<K, V> {
     for (;;) {
       await pause.changed.wait({ signal })
       if (signal.aborted) return
+      this.#arrivals.notify()
       if (pause.isPaused) this.#returnWaitingUntil(Infinity)
       else this.#pollSoon()
     }
@@ -286,16 +291,26 @@ export class QueueRun<K, V> {
     if (this.#isolated !== undefined || this.#deps.ending.signal.aborted) return 0
     this.#decayRecent()
     const prefetchCount = Math.floor(this.#recent.count)
-    const { concurrency, admission } = this.#deps
+    const { concurrency, batching, admission } = this.#deps
     const waitingCount = this.#waiting.count
-    const count = concurrency + prefetchCount - this.#runningCount - waitingCount
+    const slotCount = concurrency * (batching?.size ?? 1)
+    const count = slotCount + prefetchCount - this.#takenSlotCount() - waitingCount
     const admittedCount = admission.available()
     if (admittedCount === 0 && !admission.pause.isPaused)
       this.#pollSoon(Math.max(1, admission.waitMs()))
     // A busy worker waits until it can fetch many records at once.
     return count >= prefetchCount / 2
-      ? Math.max(0, Math.min(count, admittedCount - waitingCount))
+      ? Math.max(0, Math.min(count, admittedCount - waitingCount - (this.#filling?.length ?? 0)))
       : 0
+  }
+
+  /** A running batch takes all its slots, however many jobs it has. Jobs for its free ones would only wait. */
+  #takenSlotCount(): number {
+    const size = this.#deps.batching?.size
+    if (size === undefined) return this.#runningCount
+    return (
+      this.#runners.size * size - (this.#filling === undefined ? 0 : size - this.#filling.length)
+    )
   }
 
   /** Decays `#recent` up to the current time. Call this before the number of runners changes. */
@@ -309,7 +324,7 @@ export class QueueRun<K, V> {
   }
 
   #enqueue(jobs: readonly Job<K, V>[]): void {
-    const { admission, concurrency, ending } = this.#deps
+    const { admission, concurrency, batching, ending } = this.#deps
     if (this.#keeper === 'unused' && jobs.length > 0) this.#updateKeeper()
     const processor = jobs[0] && this.#levelOf(jobs[0]).processor
     const isolated = this.#isolated ?? jobs.find((job) => processor?.needsIsolation(job) === true)
@@ -322,20 +337,23 @@ export class QueueRun<K, V> {
       this.#returnWaitingUntil(Infinity)
     if (jobs[0]) this.#turns = this.#slicers[jobs[0].isOrdered ? 'ordered' : 'unordered']
     if (this.#runners.size === 0) this.#turns.restart()
+    this.#arrivals.notify()
     while (this.#runners.size < Math.min(concurrency, this.#usefulRunnerCount()))
-      this.#startRunner(async (runner) => this.#drain(runner))
+      this.#startRunner(async (runner) =>
+        batching === undefined ? this.#drain(runner) : this.#drainBatches(runner, batching),
+      )
   }
 
   /** A runner starts its first handler synchronously, and that handler may end the run. */
   #usefulRunnerCount(): number {
     const waitingCount = this.#waiting.count
-    return waitingCount === 0 || this.#deps.ending.signal.aborted
-      ? 0
-      : waitingCount + this.#runningCount
+    if (waitingCount === 0 || this.#deps.ending.signal.aborted) return 0
+    if (this.#deps.batching === undefined) return waitingCount + this.#runningCount
+    return this.#filling === undefined ? this.#runners.size + 1 : 0
   }
 
   #startRunner(work: (runner: Runner<K, V>) => Promise<void>): void {
-    const runner: Runner<K, V> = { job: undefined }
+    const runner: Runner<K, V> = { job: undefined, batch: [] }
     this.#decayRecent()
     this.#runners.add(runner)
     this.#background.spawn('runner', async () => {
@@ -364,19 +382,79 @@ export class QueueRun<K, V> {
       if (job === undefined) return
       if (job.isLost) continue
       const { processor, fetcher } = this.#begin(job, runner)
-      this.#end(runner, await processor.process(job, fetcher))
+      this.#end(runner, await processor.process(job, fetcher, this.#deps.gate))
     }
   }
 
-  async #processIsolated(job: Job<K, V>, runner: Runner<K, V>): Promise<void> {
+  /** Like `#drain`, with a batch in each step. */
+  async #drainBatches(runner: Runner<K, V>, batching: Batching<K, V>): Promise<void> {
     const { signal } = this.#deps.ending
+    while (this.#filling === undefined && this.#waiting.count > 0 && !signal.aborted) {
+      await this.#fill(runner, batching)
+      if (this.#usefulRunnerCount() > 0) this.#enqueue([])
+      await this.#processBatch(runner, batching)
+    }
+  }
+
+  /** Takes waiting jobs until the batch is full or its first job has waited for `waitMs`. They stay locked meanwhile. */
+  async #fill({ batch }: Runner<K, V>, { size, waitMs }: Batching<K, V>): Promise<void> {
+    const { ending, admission } = this.#deps
+    const clock = this.#clock
+    this.#filling = batch
+    while (this.#yielding !== undefined || this.#turns.isPauseDue())
+      await (this.#yielding ??= this.#yieldToEventLoop())
+    for (;;) {
+      while (batch.length < size && this.#waiting.count > 0) {
+        const job = this.#waiting.take()
+        if (job === undefined) break
+        if (!job.isLost) batch.push(job)
+      }
+      const ms = (batch[0]?.acquiredAtMs ?? -Infinity) + waitMs - clock.nowMs()
+      const isInterrupted =
+        ending.signal.aborted || admission.pause.isPaused || this.#isolated !== undefined
+      if (batch.length === size || ms <= 0 || isInterrupted) break
+      this.#pollSoon()
+      await this.#arrivals.wait({ signal: ending.signal, timeout: { clock, ms } })
+    }
+    this.#filling = undefined
+  }
+
+  /** Each job is acknowledged as soon as it is settled. */
+  async #processBatch(runner: Runner<K, V>, batching: Batching<K, V>): Promise<void> {
+    const { cluster, gate, ending } = this.#deps
+    const { onAbandoned } = present(this.#levels[0], 'a priority level').processor.attemptRules
+    const batch = new JobBatch({ cluster, batching, gate, onAbandoned }, runner.batch)
+    const isInTurn = this.#isolated === undefined || this.#isolated === runner.batch[0]
+    const processed = runner.batch.map(async (job) => {
+      const { processor, fetcher } = this.#levelOf(job)
+      let decision = returnUncounted
+      try {
+        if (isInTurn && !ending.signal.aborted)
+          decision = await processor.process(job, fetcher, batch)
+      } catch (cause) {
+        this.#fail(cause)
+      }
+      batch.leave(job)
+      this.#settle(job, decision)
+    })
+    await Promise.all(processed)
+    await batch.ended()
+    runner.batch = []
+  }
+
+  async #processIsolated(job: Job<K, V>, runner: Runner<K, V>): Promise<void> {
+    const { batching, gate, ending } = this.#deps
+    const { signal } = ending
     await this.#idle.until(() => this.#runners.size === 1, { signal })
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
     await this.#untilFetchersIdle({ signal })
     if (signal.aborted) this.#acknowledge(job, returnUncounted)
-    else if (!job.isLost) {
+    else if (!job.isLost && batching !== undefined) {
+      runner.batch = [job]
+      await this.#processBatch(runner, batching)
+    } else if (!job.isLost) {
       const { processor, fetcher } = this.#begin(job, runner)
-      this.#end(runner, await processor.process(job, fetcher))
+      this.#end(runner, await processor.process(job, fetcher, gate))
     }
     this.#isolated = undefined
   }
@@ -411,6 +489,10 @@ export class QueueRun<K, V> {
     if (job === undefined) return
     runner.job = undefined
     this.#runningCount -= 1
+    this.#settle(job, decision)
+  }
+
+  #settle(job: Job<K, V>, decision: AckDecision): void {
     this.#recent.count += 1
     // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
     if (!job.isLost || decision.type === 'accept' || decision.type === 'reject')
@@ -444,65 +526,4 @@ export class QueueRun<K, V> {
 function recordsText<K, V>(jobs: readonly Job<K, V>[]): string {
   const count = jobs.length === 1 ? '1 record,' : `${jobs.length} records, first`
   return `${count} ${positionOf(present(jobs[0], 'a job to report').record)}`
-}
-
-/** The jobs that a worker holds and has not started, in arrival order within each priority level. */
-class WaitingJobs<K, V> {
-  count = 0
-  readonly #levels: readonly Level<K, V>[]
-  /** Undefined without priorities. */
-  readonly #turns: WeightedTurns | undefined
-  readonly #hasBacklog: (level: number) => boolean
-
-  constructor(weights: readonly number[], hasBacklog: (level: number) => boolean) {
-    this.#levels = weights.map(() => ({ jobs: [], head: 0 }))
-    this.#turns = weights.length > 1 ? new WeightedTurns(weights) : undefined
-    this.#hasBacklog = hasBacklog
-  }
-
-  /** Adds jobs of one level. */
-  add(jobs: readonly Job<K, V>[]): void {
-    const level = this.#levels[jobs[0]?.source.level ?? 0]
-    if (level === undefined) return
-    level.jobs = level.jobs.slice(level.head).concat(jobs)
-    level.head = 0
-    this.count += jobs.length
-  }
-
-  /** Removes the job that starts next. */
-  take(): Job<K, V> | undefined {
-    const level = this.#levels[this.#turns?.take(this.#demands()) ?? 0]
-    const job = level?.jobs[level.head]
-    if (level === undefined || job === undefined) return undefined
-    level.head += 1
-    this.count -= 1
-    return job
-  }
-
-  /** Removes the jobs that were acquired at or before `acquiredAtMs`. */
-  takeUntil(acquiredAtMs: number): readonly Job<K, V>[] {
-    const taken: Job<K, V>[] = []
-    for (const level of this.#levels) {
-      for (let job = level.jobs[level.head]; job !== undefined; job = level.jobs[++level.head]) {
-        if (job.acquiredAtMs > acquiredAtMs) break
-        taken.push(job)
-      }
-      // Finished jobs would keep their batches in memory.
-      if (level.head === level.jobs.length) Object.assign(level, { jobs: [], head: 0 })
-    }
-    this.count -= taken.length
-    return taken
-  }
-
-  /** How many of `count` free slots a level may fetch jobs for. */
-  share(level: number, count: number): number {
-    return this.#turns?.share(level, count, this.#demands()) ?? count
-  }
-
-  #demands(): readonly LevelDemand[] {
-    return this.#levels.map(({ jobs, head }, level) => ({
-      waitingCount: jobs.length - head,
-      hasBacklog: this.#hasBacklog(level),
-    }))
-  }
 }

@@ -8,6 +8,9 @@ import { compressingWriter } from '../../../../client/producer/compressing-write
 import { type Producer } from '../../../../client/producer/producer.ts'
 import { nameOf, type TopicHandle } from '../../../../client/topic-handle.ts'
 import { Admission, type PauseState } from './admission.ts'
+import { type HandlerPool } from '../../ports.ts'
+import { type StartGate } from './job.ts'
+import { type Batching, type BatchItem } from './job-batch.ts'
 import { JobProcessor } from './job-processor.ts'
 import { withPriority } from './priorities.ts'
 import {
@@ -28,6 +31,22 @@ import { type ActiveRuns } from '../../../../client/handler/active-runs.ts'
 
 /** A run option of `client.jobs`, whose callers await only jobs with a result. `waitForResult` can await any job. */
 export const allowsLinger = Symbol('allowsLinger')
+
+/** A run option of `client.jobs`, with an `Execution`. */
+export const execution = Symbol('execution')
+
+/** How a run calls its handler, if not for each job on the main thread. */
+export interface Execution<K, V> {
+  /** Its handler replaces that of the run. */
+  readonly batch?: Pick<Batching<K, V>, 'size' | 'waitMs'> & {
+    readonly handler: (
+      items: readonly BatchItem<K, V>[],
+      context: { signal: AbortSignal },
+    ) => unknown
+  }
+  /** The threads that the handler uses. The run starts and closes them. */
+  readonly pool?: HandlerPool | undefined
+}
 
 /**
  * Processes a topic as a worker in a share group (KIP-932). Each record is delivered at least once, to one worker at a
@@ -91,7 +110,7 @@ export class Queue<K, V> {
     }
     signal?.addEventListener('abort', end, { once: true })
     await this.#clientRuns.track(this, async () => {
-      const running = this.#run(handler, options, ending)
+      const running = this.#runInThreads(handler, options, ending)
       this.#runs.set(ending, running)
       // Requests over a stream do not keep the process alive, and a worker's final acknowledgements are such requests.
       const keepAliveTimer = keepAlive(this.#cluster.ports.clock)
@@ -141,12 +160,48 @@ export class Queue<K, V> {
     await this.close()
   }
 
-  async #run(
+  /** No job is fetched before the handler's module has loaded, so a broken deployment uses no attempts. */
+  async #runInThreads(
     handler: QueueHandler<K, V>,
-    options: QueueRunOptions<K, V>,
+    options: QueueRunOptions<K, V> & { readonly [execution]?: Execution<K, V> },
     ending: AbortController,
   ): Promise<void> {
+    const { pool } = options[execution] ?? {}
+    if (pool === undefined) return this.#run(handler, options, ending)
+    const { signal } = ending
+    const failures: SluiceError[] = []
+    pool.start((error) => {
+      failures.push(error)
+      ending.abort()
+    })
+    try {
+      // oxlint-disable-next-line typescript/promise-function-async -- most attempts pass without a suspension
+      const pass = (): Promise<void> | undefined =>
+        pool.hasIdleThread ? undefined : pool.changed.wait({ signal })
+      if (await pool.changed.until(() => pool.hasIdleThread, { signal }))
+        await this.#run(handler, options, ending, { pass })
+    } finally {
+      await pool.close()
+    }
+    if (failures[0] !== undefined) throw failures[0]
+  }
+
+  async #run(
+    handler: QueueHandler<K, V>,
+    given: QueueRunOptions<K, V> & { readonly [execution]?: Execution<K, V> },
+    ending: AbortController,
+    gate?: StartGate<K, V>,
+  ): Promise<void> {
     const cluster = this.#cluster
+    const { concurrency = 1, handlerTimeoutMs, ...untimed } = given
+    const { batch } = given[execution] ?? {}
+    const batching = batch && {
+      ...batch,
+      timeoutMs: handlerTimeoutMs,
+      handler: instrumentHandler(cluster.ports, this, batch.handler),
+    }
+    // The time limit of a batch replaces those of its jobs.
+    const options = batch ? untimed : given
     const { group } = this.#options
     const { signal } = ending
     const planned = this.#planLevels(options, signal)
@@ -180,10 +235,15 @@ export class Queue<K, V> {
       const names = levels.flatMap(({ topics }) => topics.map((one) => one.topic.name))
       member = new ShareMember(cluster, group, names)
       await member.heartbeat(signal)
-      const { concurrency = 1, handlerTimeoutMs } = options
       const lingerMs = allowsLinger in options ? acceptLingerMs : 0
       const parts = { lingerMs, cluster, levels, member, admission, concurrency, ending }
-      await new QueueRun({ ...parts, handlerTimeoutMs, options: this.#options }).run()
+      await new QueueRun({
+        ...parts,
+        batching,
+        gate,
+        handlerTimeoutMs,
+        options: this.#options,
+      }).run()
     } catch (cause) {
       // The run was stopped before the first record, which is a normal stop.
       const isCancelled = cause instanceof SluiceError && cause.code === 'CANCELLED'

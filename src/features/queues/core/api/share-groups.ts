@@ -116,7 +116,7 @@ const acknowledgement = shape({
   deliveryCount: optional(count),
   /**
    * Delay before released records are redelivered: at most one minute, or 30 days with `isOrdered`. Returned
-   * records may have one of up to a minute.
+   * records may have one of up to a minute. A returned record with a `report` has run, and waits like a released one.
    */
   waitMs: optional(count),
   /** Only for a single record. It has no effect if the acknowledgement comes too late. */

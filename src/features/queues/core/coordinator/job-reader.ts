@@ -206,10 +206,13 @@ export class JobReader {
       return status === undefined
         ? { state: 'cancelled', attempts: 0, isInferred: true }
         : { state: 'cancelled', attempts: status.attempts, ...contentsOf(status) }
-    if (status !== undefined) return this.#describeRetry(position, status)
     const window = jobs.windowOf(this.#groupId, position)
     const isKnown =
       window !== undefined && position.offset >= Math.max(window.knownFrom, window.purgedEnd)
+    // After a wait that used no attempt, a job can succeed on its first delivery, which reports nothing.
+    if (isKnown && status?.retryAtMs === 0 && status.retry === undefined)
+      return { state: 'completed', attempts: 1 }
+    if (status !== undefined) return this.#describeRetry(position, status)
     if (
       stored === undefined &&
       position.offset < (window?.knownFrom ?? 0) &&
@@ -459,7 +462,7 @@ function progressOf({ phase, deliveryCount, waitMs }: SavedRange, share: SavedSh
   const attempts = deliveryCount
   if (phase === 'held') return { state: 'running', attempts, isInferred: true }
   if (phase !== 'free') return { state: 'dead', attempts }
-  if (attempts === 0) return { state: 'waiting', attempts, isInferred: true }
+  if (attempts === 0 && waitMs === 0) return { state: 'waiting', attempts, isInferred: true }
   return { state: 'retrying', attempts, nextAttemptAtMs: share.savedAtMs + waitMs }
 }
 

@@ -41,6 +41,8 @@ export interface InFlightRange {
   isUnstarted: boolean
   /** The last counted delivery ended with an expired lock. It is not saved, so a new leader does not know it. */
   followsLostLock: boolean
+  /** A handler has chosen its delay without using an attempt, so the delay is saved although no delivery counts. */
+  isPostponed: boolean
 }
 
 /** A range of records that were never delivered. */
@@ -57,6 +59,7 @@ export function undeliveredRange(first: number, last: number): InFlightRange {
     isDiscarded: false,
     isUnstarted: false,
     followsLostLock: false,
+    isPostponed: false,
   }
 }
 
@@ -75,6 +78,7 @@ function partOf(range: InFlightRange, first: number, last: number): InFlightRang
     isDiscarded,
     isUnstarted,
     followsLostLock: range.followsLostLock,
+    isPostponed: range.isPostponed,
   }
 }
 

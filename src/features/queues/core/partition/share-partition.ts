@@ -375,7 +375,7 @@ export class SharePartition {
     this.#version += 1
   }
 
-  /** Applies an acknowledgement to a range. Like the next five methods, returns whether the range stays in flight. */
+  /** Applies an acknowledgement to a range. Like the next six methods, returns whether the range stays in flight. */
   #applyAck(inFlight: InFlightRange, { ack, holder, rules }: AckInput): boolean {
     if (ack.type === 'return') inFlight.isUnstarted = false
     else if (ack.type !== 'renew' && !isAdministrative(ack)) this.#start(inFlight)
@@ -392,12 +392,7 @@ export class SharePartition {
           rules,
         )
       case 'return':
-        return this.#undoDelivery(
-          inFlight,
-          ack.waitMs === undefined
-            ? -Infinity
-            : rules.nowMs + Math.min(ack.waitMs, releaseWaitMsMax),
-        )
+        return this.#return(inFlight, ack, rules)
       case 'renew':
         inFlight.holder = holder
         inFlight.untilMs = rules.nowMs + holder.lockMs
@@ -441,7 +436,27 @@ export class SharePartition {
     return this.#unlock(inFlight, 'free', rules.nowMs + Math.min(waitMs, waitMsMax))
   }
 
+  /** With a delay and a report, a handler has run and chosen to wait, as long as after a failure. */
+  #return(
+    inFlight: InFlightRange,
+    { waitMs, report }: Acknowledgement,
+    rules: ShareRules,
+  ): boolean {
+    if (waitMs === undefined) return this.#undoDelivery(inFlight)
+    const isPostponed = report !== undefined
+    const waitMsMax = isPostponed ? this.#availability.waitMsMax : releaseWaitMsMax
+    const isOpen = this.#undoDelivery(inFlight, rules.nowMs + Math.min(waitMs, waitMsMax))
+    if (isPostponed)
+      Object.assign(inFlight, {
+        isPostponed,
+        followsLostLock: false,
+        turn: this.#availability.nextTurn(),
+      })
+    return isOpen
+  }
+
   #undoDelivery(inFlight: InFlightRange, untilMs = -Infinity): boolean {
+    inFlight.isPostponed = false
     inFlight.deliveryCount -= 1
     return this.#unlock(inFlight, 'free', untilMs)
   }
@@ -513,6 +528,7 @@ function restoredRange(
     return Object.assign(range, { phase, holder, untilMs: nowMs + lockMs })
   }
   if (phase !== 'held') range.phase = phase
+  range.isPostponed = waitMs > 0
   if (waitMs > 0) range.untilMs = nowMs + waitMs - Math.max(0, wallMs - savedAtMs)
   return range
 }
@@ -526,8 +542,10 @@ function savedRanges(
   for (const range of ranges) {
     const { first, last, deliveryCount, phase, holder, untilMs } = range
     const before = saved.at(-1)
-    const isUndelivered = deliveryCount === 0 && phase === 'free'
-    const followsUndelivered = before?.deliveryCount === 0 && before.phase === 'free'
+    const isWaiting = range.isPostponed && untilMs > nowMs
+    const isUndelivered = deliveryCount === 0 && phase === 'free' && !isWaiting
+    const followsUndelivered =
+      before?.deliveryCount === 0 && before.phase === 'free' && before.waitMs === 0
     if (isUndelivered && followsUndelivered && before.last + 1 === first) {
       before.last = last
       continue

@@ -11,6 +11,7 @@ import {
 import {
   consumerPolicy,
   nextStep,
+  uncountedDelayMs,
   type RetryStep,
 } from '../../../../client/handler/retry-policy.ts'
 
@@ -63,7 +64,10 @@ export async function runCall(
       await (cluster.ports.clock.virtual?.runHandler(run, true) ?? run())
       return { ok: true, result }
     } catch (error) {
-      const errorClass = classifyHandlerError(error, cluster.waits.clusterReason(startedAtMs))
+      const errorClass =
+        uncountedDelayMs(error) === undefined
+          ? classifyHandlerError(error, cluster.waits.clusterReason(startedAtMs))
+          : 'transient'
       // Such an error would affect every record, so it bypasses `onError` and stops the application.
       if (errorClass === 'fatal') return { ok: false, error: sluiceCauseOf(error) }
       const step = nextStep({ error, errorClass, attemptCount: attempt }, policyOf(call))

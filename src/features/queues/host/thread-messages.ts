@@ -1,0 +1,39 @@
+/** The messages between a worker's main thread and a thread that runs its handler. A thread has one call at a time. */
+import { type PackedThrow } from './thread-errors.ts'
+
+export interface ThreadData {
+  /** The URLs of the thread's own program and of the handler's module. */
+  readonly program: string
+  readonly module: string
+  readonly storesResults: boolean
+  readonly progressBytesMax: number
+}
+
+export interface ThreadJob {
+  /** The data of the job as its handler receives it. */
+  readonly fields: object
+  readonly attempt: number
+}
+
+export type ToThread =
+  | { readonly type: 'run'; readonly jobs: readonly ThreadJob[]; readonly isBatch: boolean }
+  /** Without `index`, the whole call is aborted. */
+  | { readonly type: 'abort'; readonly index?: number; readonly reason: PackedThrow }
+
+/** A result is JSON, or says why it has none. */
+export type ThreadOutcome =
+  | { readonly json: string | undefined }
+  | { readonly problem: string }
+  | { readonly thrown: PackedThrow }
+
+export type FromThread =
+  | { readonly type: 'ready' }
+  | {
+      readonly type: 'output'
+      readonly stream: 'stdout' | 'stderr'
+      readonly chunk: string | Uint8Array
+    }
+  | { readonly type: 'progress'; readonly index: number; readonly json: string }
+  /** One job of a batch. */
+  | { readonly type: 'settled'; readonly index: number; readonly outcome: ThreadOutcome }
+  | { readonly type: 'ended'; readonly outcome: ThreadOutcome }
