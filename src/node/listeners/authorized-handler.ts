@@ -12,6 +12,7 @@ import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
 import { deniedItems } from '../../cluster/access/core/audit.ts'
 import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
 import { type AllowedPart } from '../../protocol/core/api/guards.ts'
+import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
 import { type RequestHandler } from '../../ports/request-handler.ts'
 import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
 
@@ -54,27 +55,30 @@ export function authorized(
   }
 }
 
-/** Remembers the IDs of existing topics until the set of topics changes, because the image hashes a name in JavaScript. */
-function topicIdLookup(images: MetadataPublisher): TopicNames['idOf'] {
-  const known = new Map<string, TopicId>()
+/** Remembers what `find` returns for existing topics until the set of topics changes, because the image hashes a key in JavaScript. */
+function topicLookup<T>(
+  images: MetadataPublisher,
+  find: (image: MetadataImage, key: string) => T | undefined,
+): (key: string) => T | undefined {
+  const known = new Map<string, T>()
   let source: unknown
-  return (name) => {
-    const { topicIds } = images.current()
-    if (topicIds !== source) known.clear()
-    source = topicIds
-    const remembered = known.get(name)
+  return (key) => {
+    const image = images.current()
+    if (image.topicIds !== source) known.clear()
+    source = image.topicIds
+    const remembered = known.get(key)
     if (remembered !== undefined) return remembered
-    const id = topicIds.get(name)
-    if (id !== undefined) known.set(name, id)
-    return id
+    const found = find(image, key)
+    if (found !== undefined) known.set(key, found)
+    return found
   }
 }
 
 /** Looks up topics in the latest metadata image, for the clients of a listener. */
 export function topicNamesOf(images: MetadataPublisher, listener: string): TopicNames {
   return {
-    idOf: topicIdLookup(images),
-    nameOf: (id) => images.current().topics.get(id as TopicId)?.name,
+    idOf: topicLookup(images, ({ topicIds }, name) => topicIds.get(name)),
+    nameOf: topicLookup(images, ({ topics }, id) => topics.get(id as TopicId)?.name),
     partitionCountOf: (name) => {
       const { topicIds, topics } = images.current()
       const id = topicIds.get(name)

@@ -1,14 +1,15 @@
 /**
- * Compiles the tables in `schemas/` into codecs: one set of closures per structure and version. No other code
- * interprets the tables. `codecs.ts` caches the results. The two functions that read and write a structure's untagged
- * fields are generated source. In a loop that all structures share, every property access and every codec call is
- * megamorphic. A generated function has a separate site for each field, so V8 builds the object in one step and inlines
- * the codecs. The source contains only field names from `schemas/`, never data from a request.
+ * Compiles the tables in `schemas/` into codecs: one per structure and version. No other code interprets the tables.
+ * `codecs.ts` caches the results. The functions that read and write a structure or a list are generated source. In code
+ * that all structures share, every property access and every codec call is megamorphic. A generated function has a
+ * separate site for each field, so V8 builds the object in one step and inlines the codecs. The source contains only
+ * field names from `schemas/`, never data from a request.
  */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { type WireReader } from './reader.ts'
 import {
   type Codec,
+  type LengthForm,
   nullOr,
   readLength,
   type ScalarCodecs,
@@ -21,6 +22,7 @@ import { WireWriter } from './writer.ts'
 interface TaggedMember {
   readonly name: string
   readonly codec: Codec<unknown>
+  readonly defaultValue: unknown
   readonly tag: number
   readonly isStruct: boolean
 }
@@ -50,35 +52,45 @@ export function compile(fields: Fields, options: CompileOptions): Codec<Struct> 
     if (!isInVersion) continue
     if (!('versions' in field) && field[0] === 'string') strings.push(name)
     if (row.tag === undefined) continue
-    const withDefault = { ...codec, defaultValue: defaults[name] }
-    tagged.push({ name, codec: withDefault, tag: row.tag, isStruct: 'fields' in field })
+    const isStruct = 'fields' in field
+    tagged.push({ name, codec, defaultValue: defaults[name], tag: row.tag, isStruct })
   }
   tagged.sort((left, right) => left.tag - right.tag)
   let bytesMin = options.isFlexible ? 1 : 0
   for (const { codec } of layout) bytesMin += codec?.bytesMin ?? 0
-  // Most structures are only read or only written.
-  let readFields: ReturnType<typeof fieldReader> | undefined
-  let writeFields: ReturnType<typeof fieldWriter> | undefined
-  return {
+  const struct = { layout, strings, tagged: options.isFlexible ? tagged : undefined }
+  return lazyCodec({
     defaultValue: defaults,
     bytesMin,
-    read(from) {
-      const { items } = from
-      const elementCount = items?.elementCount ?? 0
-      readFields ??= fieldReader(layout)
-      const struct = readFields(from)
-      if (options.isFlexible) readTagged(from, tagged, struct)
-      if (items !== undefined && items.elementCount > elementCount)
-        for (const name of strings)
-          items.addRepeatedName((struct[name] as string | null)?.length ?? 0, elementCount)
-      return struct
+    reader: () => structReader(struct),
+    writer: () => structWriter(struct),
+  })
+}
+
+/** Generates each function on first use, because most structures are only read or only written. */
+function lazyCodec<T>(
+  parts: Pick<Codec<T>, 'defaultValue' | 'bytesMin'> & {
+    readonly reader: () => unknown
+    readonly writer: () => unknown
+  },
+): Codec<T> {
+  let read: unknown
+  let write: unknown
+  return {
+    defaultValue: parts.defaultValue,
+    bytesMin: parts.bytesMin,
+    get read() {
+      return (read ??= parts.reader()) as Codec<T>['read']
     },
-    write(to, struct) {
-      writeFields ??= fieldWriter(layout)
-      writeFields(to, struct)
-      if (options.isFlexible) writeTagged(to, tagged, struct)
+    get write() {
+      return (write ??= parts.writer()) as Codec<T>['write']
     },
   }
+}
+
+/** `write` is declared as a method only for its variance. It does not use `this`. */
+function writerOf(codec: { readonly write: unknown }): unknown {
+  return codec.write
 }
 
 function rowOf(field: Field) {
@@ -99,38 +111,42 @@ function codecOf(field: Field, options: CompileOptions): Codec<unknown> {
   const scalars = options.scalars ?? scalarCodecs
   if (!type.startsWith('[]')) return scalars[type as ScalarName](form)
   const item = scalars[type.slice(2) as ScalarName]({ ...form, isNullable: false })
-  const list = listCodec(item, form)
-  if (type !== '[]int32') return list
-  return {
-    ...list,
-    read(from) {
-      const count = readLength(from, form.isCompact)
-      return count < 0 ? nullOr(isNullable) : from.int32s(count)
-    },
-  }
+  return listCodec(item, form, type === '[]int32')
 }
 
-function listCodec<T>(
-  item: Codec<T>,
-  { isCompact, isNullable }: { readonly isCompact: boolean; readonly isNullable: boolean },
-): Codec<readonly T[] | null> {
-  return {
+function listCodec(
+  item: Codec<unknown>,
+  { isCompact, isNullable }: LengthForm,
+  isInt32 = false,
+): Codec<unknown> {
+  const readItems = isInt32
+    ? 'return from.int32s(count)'
+    : `from.checkCount(count, ${item.bytesMin})
+      if (count === 0) return []
+      const list = [read(from)]
+      for (let index = 1; index < count; index++) list.push(read(from))
+      return list`
+  return lazyCodec<unknown>({
     defaultValue: [],
     bytesMin: isCompact ? 1 : 4,
-    read(from) {
-      const count = readLength(from, isCompact)
-      if (count < 0) return nullOr(isNullable)
-      from.checkCount(count, item.bytesMin)
-      if (count === 0) return []
-      const list = [item.read(from)]
-      for (let index = 1; index < count; index++) list.push(item.read(from))
-      return list
-    },
-    write(to, list) {
-      writeLength(to, isCompact, list === null && isNullable ? -1 : (list?.length ?? 0))
-      if (list !== null) for (const value of list) item.write(to, value)
-    },
-  }
+    reader: () =>
+      generate(
+        { read: item.read, readLength, nullOr },
+        `(from) => {
+          const count = readLength(from, ${isCompact})
+          if (count < 0) return nullOr(${isNullable})
+          ${readItems}
+        }`,
+      ),
+    writer: () =>
+      generate(
+        { write: writerOf(item), writeLength },
+        `(to, list) => {
+          writeLength(to, ${isCompact}, list === null ? ${isNullable ? -1 : 0} : list.length)
+          if (list !== null) for (const item of list) write(to, item)
+        }`,
+      ),
+  })
 }
 
 function nullableCodec(codec: Codec<Struct>): Codec<Struct | null> {
@@ -148,12 +164,16 @@ function nullableCodec(codec: Codec<Struct>): Codec<Struct | null> {
 
 /** Skips the tagged fields of a structure that defines none. */
 export function skipTagged(from: WireReader): void {
-  readTagged(from, [], {})
+  const count = from.uvarint()
+  if (count > 0) readTagged(from, count, [], {})
 }
 
-function readTagged(from: WireReader, members: readonly TaggedMember[], struct: Struct): void {
-  const count = from.uvarint()
-  if (count === 0) return
+function readTagged(
+  from: WireReader,
+  count: number,
+  members: readonly TaggedMember[],
+  struct: Struct,
+): void {
   if (count > tagCountMax)
     throw new MalformedBytesError(`${count} tagged fields exceed the limit of ${tagCountMax}`)
   from.items?.add(count)
@@ -172,14 +192,7 @@ function readTagged(from: WireReader, members: readonly TaggedMember[], struct: 
 }
 
 function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: Struct): void {
-  const present: TaggedMember[] = []
-  for (const member of members)
-    if (!isDefault(struct[member.name], member.codec.defaultValue)) present.push(member)
-  if (present.length === 0) to.int8(0)
-  else writePresent(to, present, struct)
-}
-
-function writePresent(to: WireWriter, present: readonly TaggedMember[], struct: Struct): void {
+  const present = members.filter(({ name, defaultValue }) => !isDefault(struct[name], defaultValue))
   to.uvarint(present.length)
   const nullStruct = present.find(({ name, isStruct }) => isStruct && struct[name] === null)
   for (const { tag, name, codec } of present) {
@@ -224,25 +237,50 @@ interface FieldLayout {
   readonly defaultValue: unknown
 }
 
+interface StructLayout {
+  readonly layout: readonly FieldLayout[]
+  /** The names of the string fields. */
+  readonly strings: readonly string[]
+  /** Undefined if the version is not flexible. */
+  readonly tagged: readonly TaggedMember[] | undefined
+}
+
 /** The result has every field. One without a codec gets its default. */
-function fieldReader(layout: readonly FieldLayout[]): (from: WireReader) => Struct {
-  const properties = layout.map(({ name, codec }, index) => {
-    const value = codec === undefined ? `default${index}` : `codec${index}.read(from)`
-    return `${JSON.stringify(name)}: ${value}`
+function structReader({ layout, strings, tagged }: StructLayout): unknown {
+  const scope: Struct = { tagged, readTagged }
+  const properties = layout.map(({ name, codec, defaultValue }, index) => {
+    scope[`field${index}`] = codec === undefined ? defaultValue : codec.read
+    return `${JSON.stringify(name)}: field${index}${codec === undefined ? '' : '(from)'}`
   })
-  return generate(layout, `(from) => ({ ${properties.join(', ')} })`) as () => Struct
+  const statements = [`const struct = { ${properties.join(', ')} }`]
+  if (tagged !== undefined)
+    statements.push(
+      'const count = from.uvarint()',
+      'if (count > 0) readTagged(from, count, tagged, struct)',
+    )
+  if (strings.length > 0) {
+    const counted = strings.map(
+      (name) => `items.addRepeatedName(struct[${JSON.stringify(name)}]?.length ?? 0, before)`,
+    )
+    statements.unshift('const { items } = from', 'const before = items?.elementCount ?? 0')
+    statements.push(`if (items?.elementCount > before) { ${counted.join('; ')} }`)
+  }
+  return generate(scope, `(from) => { ${statements.join('; ')}; return struct }`)
 }
 
 /** Writes the default for a field that is undefined. Consecutive integers share one reservation. */
-function fieldWriter(layout: readonly FieldLayout[]): (to: WireWriter, struct: Struct) => void {
+function structWriter({ layout, tagged }: StructLayout): unknown {
+  const scope: Struct = { tagged, writeTagged, isDefault }
   const statements: string[] = []
   let filledBytes = 0
-  for (const [index, { name, codec }] of layout.entries()) {
+  for (const [index, { name, codec, defaultValue }] of layout.entries()) {
+    scope[`default${index}`] = defaultValue
     if (codec === undefined) continue
+    scope[`write${index}`] = codec.put ?? writerOf(codec)
     const value = `value === undefined ? default${index} : value`
     statements.push(`value = struct[${JSON.stringify(name)}]`)
     if (codec.put === undefined) {
-      statements.push(`codec${index}.write(to, ${value})`)
+      statements.push(`write${index}(to, ${value})`)
       filledBytes = 0
       continue
     }
@@ -251,13 +289,18 @@ function fieldWriter(layout: readonly FieldLayout[]): (to: WireWriter, struct: S
         `at = to.reserve(${leadingIntegerBytes(layout.slice(index))})`,
         'bytes = to.buffer',
       )
-    statements.push(`codec${index}.put(bytes, at + ${filledBytes}, ${value})`)
+    statements.push(`write${index}(bytes, at + ${filledBytes}, ${value})`)
     filledBytes += codec.bytesMin
   }
-  return generate(
-    layout,
-    `(to, struct) => { let value, at, bytes; ${statements.join('; ')} }`,
-  ) as () => void
+  if (tagged !== undefined) {
+    const omitted = tagged.map(({ name }) => {
+      const index = layout.findIndex((field) => field.name === name)
+      return `isDefault(struct[${JSON.stringify(name)}], default${index})`
+    })
+    const hasNone = ['true', ...omitted].join(' && ')
+    statements.push(`if (${hasNone}) to.int8(0); else writeTagged(to, tagged, struct)`)
+  }
+  return generate(scope, `(to, struct) => { let value, at, bytes; ${statements.join('; ')} }`)
 }
 
 function leadingIntegerBytes(layout: readonly FieldLayout[]): number {
@@ -269,10 +312,11 @@ function leadingIntegerBytes(layout: readonly FieldLayout[]): number {
   return bytes
 }
 
-/** Evaluates an expression in which `codecN` and `defaultN` refer to the field with index N. */
-function generate(layout: readonly FieldLayout[], expression: string): unknown {
-  const names = layout.flatMap((_, index) => [`codec${index}`, `default${index}`])
-  const values = layout.flatMap(({ codec, defaultValue }) => [codec, defaultValue])
+let generatedCount = 0
+
+/** Evaluates an expression that refers to the names in `scope`. V8 would share the type feedback of equal sources. */
+function generate(scope: Struct, expression: string): unknown {
+  const source = `return ${expression} // ${generatedCount++}`
   // eslint-disable-next-line @typescript-eslint/no-implied-eval -- the source is built from the schema tables alone
-  return Reflect.apply(new Function(...names, `return ${expression}`), undefined, values)
+  return Reflect.apply(new Function(...Object.keys(scope), source), undefined, Object.values(scope))
 }

@@ -3,15 +3,12 @@
  * end, rejects counts that the remaining bytes cannot hold, and throws `MalformedBytesError` for invalid input.
  */
 import { MalformedBytesError, textOf } from '../../../base/bytes.ts'
-import { type ItemCounter } from '../../core/api/request-limits.ts'
-import { int16At, int32At, uint32At } from '../../../base/big-endian.ts'
+import { bytesPerItem, type ItemCounter } from '../../core/api/request-limits.ts'
+import { int16At, int32At, int64At } from '../../../base/big-endian.ts'
+import { uuidAt } from '../../../base/uuid.ts'
 
-const two32 = 4_294_967_296
-/**
- * Strings up to this length are built character by character, which is fastest. V8 would represent a longer one as a
- * rope.
- */
-const shortTextBytes = 12
+/** The short ASCII strings that were read last, by a hash of their bytes. */
+const recentTexts = new Array<string>(1024).fill('')
 
 export class WireReader {
   /** Counts the items of a request. Absent for stored data and responses, which have no such limit. */
@@ -57,8 +54,7 @@ export class WireReader {
 
   /** Reads a 64-bit integer, clamped to ±(2^53 − 1). */
   int64(): number {
-    const at = this.#take(8)
-    const value = int32At(this.#bytes, at) * two32 + uint32At(this.#bytes, at + 4)
+    const value = int64At(this.#bytes, this.#take(8))
     if (value > Number.MAX_SAFE_INTEGER) return Number.MAX_SAFE_INTEGER
     return value < -Number.MAX_SAFE_INTEGER ? -Number.MAX_SAFE_INTEGER : value
   }
@@ -95,16 +91,25 @@ export class WireReader {
     return bytes
   }
 
-  /** Reads `length` bytes as UTF-8. */
+  uuid(): string {
+    return uuidAt(this.#bytes, this.#take(16))
+  }
+
+  /** Reads `length` bytes as UTF-8. Requests repeat their client ID, topics and groups, so short strings are reused. */
   text(length: number): string {
-    if (length > shortTextBytes) return textOf(this.opaque(length))
+    if (length >= bytesPerItem) return textOf(this.opaque(length))
+    const bytes = this.#bytes
     const from = this.#take(length)
-    let text = ''
-    for (let at = from; at < from + length; at++) {
-      const byte = this.#bytes[at] ?? 0
-      if (byte > 127) return textOf(this.#bytes.subarray(from, from + length))
-      text += String.fromCharCode(byte)
-    }
+    let hash = 0
+    for (let at = from; at < from + length; at++) hash = (hash * 31 + (bytes[at] ?? 0)) & 0xfffff
+    const slot = hash & (recentTexts.length - 1)
+    const recent = recentTexts[slot] ?? ''
+    let isRecent = recent.length === length
+    for (let index = 0; isRecent && index < length; index++)
+      isRecent = recent.charCodeAt(index) === bytes[from + index]
+    if (isRecent) return recent
+    const text = textOf(bytes.subarray(from, from + length))
+    if (text.length === length) recentTexts[slot] = text
     return text
   }
 

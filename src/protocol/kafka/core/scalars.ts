@@ -4,14 +4,14 @@
  */
 import { setInt16, setInt32, setInt64 } from '../../../base/big-endian.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
-import { uuidFromBytes, uuidToBytes } from '../../../base/uuid.ts'
+import { setUuid } from '../../../base/uuid.ts'
 import { type WireReader } from './reader.ts'
 import { type ScalarName } from './schema.ts'
 import { type WireWriter } from './writer.ts'
 
 /** Reads and writes one type in one protocol version. */
 export interface Codec<T> {
-  read(from: WireReader): T
+  readonly read: (from: WireReader) => T
   write(to: WireWriter, value: T): void
   /** For an integer: writes its `bytesMin` bytes into space that is already reserved. */
   readonly put?: (bytes: Uint8Array, at: number, value: number) => void
@@ -166,9 +166,10 @@ export const scalarCodecs: ScalarCodecs = {
   uuid: fixed({
     defaultValue: zeroUuid,
     bytesMin: 16,
-    read: (from) => uuidFromBytes(from.bytes(16)),
+    read: (from) => from.uuid(),
     write: (to, value: string) => {
-      to.bytes(uuidToBytes(value))
+      const at = to.reserve(16)
+      setUuid(to.buffer, at, value)
     },
   }),
   string: stringCodec,

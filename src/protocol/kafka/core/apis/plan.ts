@@ -5,7 +5,6 @@
  */
 import {
   partitionIndex,
-  topicId,
   type NodeId,
   type PartitionIndex,
   type TopicId,
@@ -164,5 +163,5 @@ export function topicIdOf(
   named: { readonly name: string | null; readonly topicId: string },
 ): TopicId | undefined {
   if (named.name !== null && named.name !== '') return topics.idOf(named.name)
-  return topics.nameOf(named.topicId) === undefined ? undefined : topicId(named.topicId)
+  return topics.nameOf(named.topicId) === undefined ? undefined : (named.topicId as TopicId) // decoder: a topic has this ID
 }
