@@ -19,6 +19,13 @@ const rules = alertRules().filter(({ alert }) => availabilityAlerts.includes(ale
 const optionalMetric = /^sluice_(backup|certificate|object_store|mirror)_/
 const limitMs = 60_000
 
+test('a broker makes the first status poll of its history at startup, and not later under load', async () => {
+  await using running = await startTemporaryCluster({ nodeCount: 1 })
+  await expect
+    .poll(async () => scrape(running.status), { timeout: 30_000 })
+    .toMatch(/_totaltimems_count\{request="describe-log-dirs"\} 1$/m)
+})
+
 test(
   'metrics count traffic, and each alert fires when its condition holds',
   { tags: 'release', timeout: 240_000 },

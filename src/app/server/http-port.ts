@@ -1,9 +1,8 @@
 /**
  * A node's HTTP port. It opens before the node starts, so that health checks work during recovery, and is attached to
- * the node afterwards. The web server and its routes (`app/web`) are loaded by the first request that needs them, or
- * within a minute.
+ * the node afterwards. The web server (`app/web`) is loaded when the node is ready, or by an earlier request.
  */
-import { randomBytes, randomInt, timingSafeEqual } from 'node:crypto'
+import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { present } from '../../base/assert.ts'
 import { isLoopbackHost, parseHostPort, listenerNameOf } from '../../base/listener-name.ts'
@@ -23,11 +22,6 @@ import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
 import { nodeFeatures } from '../../features/node.ts'
 
 const starting = 'This node is loading its log directories.'
-/**
- * Range of the delay before the routes are loaded and the history starts, so that this work does not compete with
- * startup. Every status poll queries all brokers, so the jitter keeps brokers that started together from polling at once.
- */
-const historyAfterMs = { min: 40_000, max: 60_000 } as const
 
 const userCredentials = 'the credentials of users'
 
@@ -38,7 +32,6 @@ export class HttpPort {
   #server: HttpListener | undefined
   #started: SystemNode | undefined
   #web: Promise<Web> | undefined
-  #timer: NodeJS.Timeout | undefined
   #key = newKey()
 
   private constructor(host: string) {
@@ -90,12 +83,18 @@ export class HttpPort {
   serve(started: SystemNode): void {
     this.#started = started
     this.#secretInHeap = watchHeapSecrets(started, this.#closed.signal)
-    const delayMs = randomInt(historyAfterMs.min, historyAfterMs.max)
-    this.#timer = setTimeout(() => {
-      this.#webOf(started).catch((cause: unknown) => {
-        started.ports.telemetry.log('error', 'http-routes-not-loaded', { cause })
-      })
-    }, delayMs).unref()
+  }
+
+  /**
+   * Starts the web server, whose history polls the cluster's status. Call it when the node is ready, before it has load.
+   * The first poll compiles code and passes new kinds of objects through the request path, which pauses this broker and
+   * its peers, and discards their optimized code.
+   */
+  async startHistory(): Promise<void> {
+    const started = present(this.#started, 'the node of a port that serves')
+    await this.#webOf(started).catch((cause: unknown) => {
+      started.ports.telemetry.log('error', 'http-routes-not-loaded', { cause })
+    })
   }
 
   /**
@@ -119,7 +118,6 @@ export class HttpPort {
   }
 
   async close(): Promise<void> {
-    clearTimeout(this.#timer)
     this.#closed.abort()
     await this.#server?.close()
     await (await this.#web)?.close()

@@ -97,6 +97,7 @@ export async function serve(
     running.node = node
     running.http?.serve(started)
     await readyWithin(node, readyMsMax)
+    await running.http?.startHistory()
     await supervisor.start(started)
     // Collect garbage before the address is printed, so that no client is delayed by the pause.
     if (isHeapSmall()) releaseStartMemory()

@@ -26,6 +26,7 @@ const freshMsMin = 1500
 const freshnessFactor = 5
 /** How long a caller waits for a new poll before it gets the previous result. */
 const waitMsMax = 400
+const jitterMsMax = 20_000
 /** A result older than this is never returned. */
 const staleMs = 2 * pollIntervalMsMin
 
@@ -67,16 +68,17 @@ export class StatusPoller {
   #requestedAtMs = -Infinity
 
   constructor(shared: WebContext) {
-    const { clock, telemetry } = shared.started.ports
+    const { clock, entropy, telemetry } = shared.started.ports
     this.#shared = shared
     this.#clock = clock
     this.#lifecycle = new Lifecycle(telemetry)
     this.#lifecycle.spawn('survey', async (signal) => {
       const startedAtMs = clock.nowMs() - pollIntervalMsMin
-      while (!signal.aborted) {
+      // Every poll queries all brokers, so the jitter keeps brokers that started together from polling at once.
+      for (let jitterMs = jitterMsMax * entropy.random(); !signal.aborted; jitterMs = 0) {
         const pausedMs = clock.nowMs() - (this.#last?.atMs ?? startedAtMs)
         if (pausedMs >= this.#pauseMs()) await this.#pollInBackground()
-        await sleep(backgroundOf(clock), pollIntervalMsMin, signal)
+        await sleep(backgroundOf(clock), pollIntervalMsMin + jitterMs, signal)
       }
     })
   }

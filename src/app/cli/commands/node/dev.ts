@@ -68,6 +68,7 @@ async function dev(options: DevOptions, command: Command): Promise<void> {
       state.nodes.map(async ({ dir: own }) => nodes.push(await startNode(own, signal, ports))),
     )
     await Promise.race([interrupted, Promise.all(nodes.map(async (node) => node.ready()))])
+    if (!signal.aborted) await Promise.all(ports.map(async (port) => port.startHistory()))
     const bootstrap = state.nodes
       .flatMap(({ ports }) => (ports.grpc === undefined ? [] : `127.0.0.1:${ports.grpc}`))
       .join(',')
