@@ -29,6 +29,7 @@ import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts
 import { type Quorum } from '../../cluster/raft/raft-driver.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { SteadyTime } from '../../runtime/steady-time.ts'
+import { KeptWatches } from './handlers/fetch-watch.ts'
 import { TimerWheel } from '../../runtime/timer-wheel.ts'
 import { type HungOperation } from '../../runtime/disk-hang.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
@@ -126,6 +127,7 @@ interface BaseDeps extends ForwardDeps {
   readonly metadata: MetadataPublisher
   readonly background: Lifecycle
   readonly wheel: TimerWheel
+  readonly keptWatches: KeptWatches
   readonly registrationState: RegistrationState
   readonly peers: Peers
   readonly partitions: Partitions
@@ -249,6 +251,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     background,
     directories,
     wheel,
+    keptWatches: new KeptWatches(clock, wheel),
     registrationState,
     purgatory,
     peers,

@@ -105,32 +105,51 @@ export class Purgatory {
 
   /** Delays an operation until `tryComplete` returns true. The caller must have checked the condition once. */
   delay(operation: DelayedOperation): void {
-    if (operation.signal?.aborted === true) {
-      operation.onExpiration()
-      return
-    }
-    this.#counts.look += 1
-    const { partitions } = operation
-    const remove = (): void => {
-      this.#counts.look -= 1
-      timer.cancel()
-      operation.signal?.removeEventListener('abort', expire)
+    const { partitions, deadlineAtMs, signal } = operation
+    const unwatch = (): void => {
       for (const { key } of partitions) this.#unwatch(key, watcher)
     }
     const watcher: Watcher = (hosted) => {
-      if (operation.tryComplete(hosted)) remove()
+      if (!operation.tryComplete(hosted)) return
+      cancel?.()
+      unwatch()
+    }
+    const cancel = this.delayUntil(deadlineAtMs, signal, () => {
+      unwatch()
+      operation.onExpiration()
+    })
+    if (cancel !== undefined) for (const { key } of partitions) this.#watch(key, watcher)
+  }
+
+  /**
+   * Counts a delayed operation that watches its partitions itself. Returns a function that completes it, or undefined
+   * if it has expired already.
+   */
+  delayUntil(
+    deadlineAtMs: number,
+    signal: AbortSource | undefined,
+    onExpiration: () => void,
+  ): (() => void) | undefined {
+    if (signal?.aborted === true) {
+      onExpiration()
+      return undefined
+    }
+    this.#counts.look += 1
+    const remove = (): void => {
+      this.#counts.look -= 1
+      timer.cancel()
+      signal?.removeEventListener('abort', expire)
     }
     const expire = (): void => {
       remove()
-      operation.onExpiration()
+      onExpiration()
     }
-    const { deadlineAtMs } = operation
     const timer =
       deadlineAtMs - this.#clock.nowMs() < exactWaitMsMax
         ? this.#wheel.exactlyAt(deadlineAtMs, expire)
         : this.#wheel.at(deadlineAtMs, expire)
-    operation.signal?.addEventListener('abort', expire)
-    for (const { key } of partitions) this.#watch(key, watcher)
+    signal?.addEventListener('abort', expire)
+    return remove
   }
 
   /** Calls `watcher` whenever the partition changes. Returns a function that unsubscribes. */

@@ -5,6 +5,7 @@
  * fetches are served by the leader alone.
  */
 import { offset, type NodeId, type Offset } from '../../../base/id.ts'
+import { type Writable } from '../../../base/writable.ts'
 import { type ItemError } from '../../../protocol/core/api/error-code.ts'
 import {
   type FetchRequest,
@@ -47,10 +48,17 @@ interface ResponseBudget {
   bytesLeft: number
 }
 
+/** The partitions of a request, by index, that had nothing to report and have not changed since. */
+export interface IdlePartitions {
+  readonly isIdle: (index: number) => boolean
+  readonly markIdle: (index: number, entry: PartitionFetch) => void
+}
+
 /** The progress of one pass over the partitions of a request. */
 interface ReadPass {
   readonly request: FetchRequest
   readonly context: RequestContext
+  readonly idle: IdlePartitions | undefined
   readonly budget: ResponseBudget
   readonly fetched: PartitionFetched[]
   /** The index of the next partition to plan. */
@@ -64,10 +72,11 @@ export function readAll(
   deps: BrokerDeps,
   request: FetchRequest,
   context: RequestContext,
+  idle?: IdlePartitions,
 ): readonly PartitionFetched[] | Promise<readonly PartitionFetched[]> {
   const bytesMax = Math.min(request.bytesMax, deps.fetchBytesMax())
   const budget = { bytesMax, bytesLeft: bytesMax }
-  return readRest(deps, { request, context, budget, fetched: [], index: 0 })
+  return readRest(deps, { request, context, idle, budget, fetched: [], index: 0 })
 }
 
 /** Returns synchronously unless records have to be read from disk. */
@@ -77,6 +86,7 @@ function readRest(
 ): readonly PartitionFetched[] | Promise<readonly PartitionFetched[]> {
   while (pass.index < pass.request.partitions.length) {
     const plans = planNext(deps, pass)
+    if (plans.length === 0) break
     const { bytesLeft, bytesMax } = pass.budget
     const { principal } = pass.context
     const hasBudget = bytesLeft >= bytesMax * freeFractionMin
@@ -119,15 +129,17 @@ function isRead(read: PartitionRead | Promise<PartitionRead>): read is Partition
  * 1 MiB of each partition and waits for all of them.
  */
 function planNext(deps: BrokerDeps, pass: ReadPass): readonly ReadPlan[] {
-  const { request, context, budget } = pass
+  const { request, context, idle, budget } = pass
   const plans: ReadPlan[] = []
   let readCount = 0
   let readBytes = 0
   for (let entry; (entry = request.partitions[pass.index]) !== undefined; pass.index++) {
+    if (idle?.isIdle(pass.index) === true) continue
     const surelyFits = readBytes + entry.bytesMax <= budget.bytesLeft
     if (readCount === concurrentReadsMax || (readCount > 0 && !surelyFits)) break
     const plan = planPartition(deps, request, entry, context)
-    if (plan !== undefined) plans.push(plan)
+    if (plan === undefined) idle?.markIdle(pass.index, entry)
+    else plans.push(plan)
     if (plan?.upTo === undefined) continue
     readCount += 1
     readBytes += entry.bytesMax
@@ -238,10 +250,8 @@ function resultOf(
   const fits = budget.bytesLeft === budget.bytesMax || read.bytes <= budget.bytesLeft
   if (fits) budget.bytesLeft -= read.bytes
   const records = fits ? read.slices : []
-  return fetchedOf(entry, {
-    hosted,
-    ...filterAborted(request, records, aborted && isRemote ? read.aborted : aborted),
-  })
+  const filtered = filterAborted(request, records, aborted && isRemote ? read.aborted : aborted)
+  return fetchedOf(entry, { hosted, records: filtered.records, aborted: filtered.aborted })
 }
 
 function readOne(
@@ -336,7 +346,8 @@ function validate(
   if (!deps.registrationState.isServing()) {
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `broker ${deps.identity.nodeId} is fenced` }
   }
-  const [start, end] = [hosted.firstOffset(), hosted.log.endOffset()]
+  const start = hosted.firstOffset()
+  const end = hosted.log.endOffset()
   // An offset between the high watermark and the log end offset is valid. The consumer waits for it to be committed.
   if (entry.fetchOffset >= start && entry.fetchOffset <= end) return undefined
   const message = `${hosted.topicName}-${hosted.partition} has offsets ${start} to ${end}, not ${entry.fetchOffset}`
@@ -354,18 +365,18 @@ function fetchedOf(
   preferredReadReplica?: NodeId,
 ): PartitionFetched {
   const { hosted, error, records, aborted } = outcome
-  const highWatermark = hosted?.state.highWatermark() ?? offset(0)
-  return {
+  const fetched: Writable<PartitionFetched> = {
     topicId: entry.topicId,
     partition: entry.partition,
-    ...(error !== undefined && { error }),
-    highWatermark,
+    highWatermark: hosted?.state.highWatermark() ?? offset(0),
     lastStableOffset: hosted?.lastStableOffset() ?? offset(0),
     logStartOffset: hosted?.firstOffset() ?? offset(0),
-    ...(preferredReadReplica !== undefined && { preferredReadReplica }),
-    ...(aborted !== undefined && { aborted }),
     records: records ?? [],
   }
+  if (error !== undefined) fetched.error = error
+  if (preferredReadReplica !== undefined) fetched.preferredReadReplica = preferredReadReplica
+  if (aborted !== undefined) fetched.aborted = aborted
+  return fetched
 }
 
 /** Why a replica returns no records for a partition: an error, or another replica that the consumer must read from. */

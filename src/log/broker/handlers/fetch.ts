@@ -4,23 +4,20 @@
  * deadline. A fetch that has other data to return never waits for the object store, and a later fetch returns the
  * remote records.
  *
- * At the tail, a fetch runs on callbacks: `#read`, `#onRead`, `#wait`, `#read`.
+ * At the tail, a fetch runs on callbacks: `#read`, `#onRead`, `#onWaitEnd`, `#read`. `fetch-watch.ts` has the wait.
  *
  * Leaders and followers read in the same way. `fetch-reads.ts` decides which of them serves a consumer.
  */
-import { offset, type Offset } from '../../../base/id.ts'
 import {
   type FetchRequest,
   type FetchResponse,
   type PartitionFetched,
 } from '../../../protocol/core/api/fetch.ts'
 import { abortSourceOf, type RequestContext } from '../../../protocol/core/api/request-context.ts'
-import { type PartitionRegistration } from '../../../cluster/metadata/core/image/image.ts'
-import { canCompleteFetch } from '../../partitions/core/delayed-operations.ts'
-import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { PendingResponse } from '../../../ports/pending-response.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { readAll, readLimit, isFollowerRead } from './fetch-reads.ts'
+import { readAll } from './fetch-reads.ts'
+import { FetchWatch } from './fetch-watch.ts'
 import { reject, type Outcome } from '../../../protocol/core/api/error-code.ts'
 import {
   type ReplicaFetchRequest,
@@ -43,20 +40,14 @@ export function fetch(
   return new FetchCall(deps, request, context).start()
 }
 
-/** The state of the partitions at the start of a read. The wait ends when one of them has changed since. */
-interface Seen {
-  readonly ends: ReadonlyMap<HostedPartition, Offset>
-  readonly arrivals: ReadonlyMap<HostedPartition, number> | undefined
-  readonly followed: FollowedStates | undefined
-}
-
 /** One request, from its arrival until its response. */
 class FetchCall {
   readonly #deps: BrokerDeps
   readonly #request: FetchRequest
   readonly #caller: RequestContext
   readonly #pending = new PendingResponse<FetchResponse>()
-  #deadlineAtMs: number
+  #watch: FetchWatch | undefined
+  #deadlineAtMs = Infinity
   /** Set when the wait has expired or was cancelled. The next read is the last. */
   #isExpired = false
 
@@ -64,138 +55,85 @@ class FetchCall {
     this.#deps = deps
     this.#request = request
     this.#caller = caller
-    this.#deadlineAtMs = Math.min(caller.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
+    this.#watch = deps.keptWatches.take(caller.peer, request)
   }
 
   start(): PendingResponse<FetchResponse> {
-    this.#read()
+    const nowMs = this.#deps.ports.clock.nowMs()
+    this.#deadlineAtMs = Math.min(this.#caller.deadlineAtMs, nowMs + this.#request.waitMsMax)
+    this.#read(nowMs)
     return this.#pending
   }
 
-  #read(): void {
-    const read = readAll(this.#deps, this.#request, this.#caller)
-    if (!(read instanceof Promise)) {
-      this.#onRead(read, undefined)
-      return
+  #read(nowMs: number): void {
+    try {
+      this.#isExpired ||= nowMs >= this.#deadlineAtMs
+      this.#watch?.beginRead(nowMs, this.#isExpired)
+      const read = readAll(this.#deps, this.#request, this.#caller, this.#watch)
+      if (!(read instanceof Promise)) {
+        this.#onRead(read, undefined)
+        return
+      }
+      const watch = this.#see()
+      read
+        .then((partitions) => {
+          this.#onRead(partitions, watch)
+        })
+        .catch(this.#fail.bind(this))
+    } catch (cause) {
+      this.#fail(cause)
     }
-    const seen = this.#see()
-    this.#continueAfter(read, (partitions) => {
-      this.#onRead(partitions, seen)
-    })
   }
 
-  /** `seenBefore` is undefined after a read from memory, during which nothing can have changed. */
-  #onRead(partitions: readonly PartitionFetched[], seenBefore: Seen | undefined): void {
+  /** `seen` is undefined after a read from memory, during which nothing can have changed. */
+  #onRead(partitions: readonly PartitionFetched[], seen: FetchWatch | undefined): void {
     const { ports, registrationState } = this.#deps
     const isDue =
       this.#isExpired ||
       isEnough(partitions, this.#request) ||
-      ports.clock.nowMs() >= this.#deadlineAtMs ||
+      (seen !== undefined && ports.clock.nowMs() >= this.#deadlineAtMs) ||
       abortSourceOf(this.#caller)?.aborted === true
     if (isDue) {
       this.#respond(partitions)
       return
     }
-    const seen = seenBefore ?? this.#see()
+    const watch = seen ?? this.#see()
     if (partitions.some(({ preferredReadReplica }) => preferredReadReplica !== undefined)) {
       // A broker that is shutting down may exit before a held response is sent.
-      if (seen.followed?.size === 0 || registrationState.state() === 'stopping') {
+      if (!watch.hasFollowerReads || registrationState.state() === 'stopping') {
         this.#respond(partitions)
         return
       }
       this.#deadlineAtMs = Math.min(this.#deadlineAtMs, ports.clock.nowMs() + sendBackDelayMs)
     }
-    this.#wait(seen)
+    watch.wait(this.#deadlineAtMs, abortSourceOf(this.#caller), this.#onWaitEnd.bind(this))
   }
 
   /** Reads again at the end of the turn in which a partition changes, so that one response has all that changed in it. */
-  #wait(seen: Seen): void {
-    const tryComplete = (hosted: HostedPartition): boolean => {
-      if (!hasUpdate(hosted, seen, this.#request)) return false
-      this.#continueAfter(endOfTurn, this.#read.bind(this))
-      return true
+  #onWaitEnd(isExpired: boolean): void {
+    this.#isExpired = isExpired
+    const read = (): void => {
+      this.#read(this.#deps.ports.clock.nowMs())
     }
-    const partitions = [...seen.ends.keys()]
-    if (partitions.some(tryComplete)) return
-    this.#deps.purgatory.delay({
-      partitions,
-      deadlineAtMs: this.#deadlineAtMs,
-      signal: abortSourceOf(this.#caller),
-      tryComplete,
-      onExpiration: () => {
-        this.#isExpired = true
-        this.#continueAfter(endOfTurn, this.#read.bind(this))
-      },
-    })
+    endOfTurn.then(read, read)
   }
 
-  #continueAfter<T>(awaited: Promise<T>, next: (value: T) => void): void {
-    awaited.then(next).catch(this.#pending.fail.bind(this.#pending))
-  }
-
-  #see(): Seen {
-    const deps = this.#deps
-    const request = this.#request
-    return {
-      ends: readableEnds(deps, request),
-      arrivals:
-        deps.services.sole.remoteLog?.hasStore === true
-          ? remoteArrivalCounts(deps, request)
-          : undefined,
-      followed: request.rack === undefined ? undefined : followedStates(deps, request),
-    }
+  #see(): FetchWatch {
+    this.#watch ??= new FetchWatch(this.#deps, this.#request)
+    this.#watch.see()
+    return this.#watch
   }
 
   #respond(partitions: readonly PartitionFetched[]): void {
+    if (this.#watch !== undefined) this.#deps.keptWatches.keep(this.#caller.peer, this.#watch)
+    this.#watch = undefined
     this.#pending.respond({ ok: true, value: { partitions } })
   }
-}
 
-/** The state in which each partition was read as a follower. A new leader or ISR ends the wait. */
-type FollowedStates = ReadonlyMap<HostedPartition, PartitionRegistration | undefined>
-
-function followedStates(deps: BrokerDeps, request: FetchRequest): FollowedStates {
-  const states = new Map<HostedPartition, PartitionRegistration | undefined>()
-  for (const entry of request.partitions) {
-    const hosted = deps.partitions.find(entry)
-    if (hosted !== undefined && isFollowerRead(request, hosted))
-      states.set(hosted, hosted.state.registration())
+  #fail(cause: unknown): void {
+    this.#watch?.close()
+    this.#pending.fail(cause)
   }
-  return states
-}
-
-/** Captures how far each partition is readable, so that the wait detects records that arrive during a disk read. */
-function readableEnds(
-  deps: BrokerDeps,
-  request: FetchRequest,
-): ReadonlyMap<HostedPartition, Offset> {
-  const seen = new Map<HostedPartition, Offset>()
-  for (const entry of request.partitions) {
-    const hosted = deps.partitions.find(entry)
-    if (hosted === undefined) continue
-    const end = readLimit(hosted, request)
-    seen.set(hosted, entry.fetchOffset > end ? entry.fetchOffset : end)
-  }
-  return seen
-}
-
-/** Captures the `arrivalCount` of each tiered partition, for the same reason. */
-function remoteArrivalCounts(
-  deps: BrokerDeps,
-  request: FetchRequest,
-): ReadonlyMap<HostedPartition, number> {
-  const arrivals = new Map<HostedPartition, number>()
-  for (const entry of request.partitions) {
-    const hosted = deps.partitions.find(entry)
-    const remote = hosted?.remote()
-    if (
-      hosted !== undefined &&
-      remote !== undefined &&
-      entry.fetchOffset < readLimit(hosted, request)
-    )
-      arrivals.set(hosted, remote.arrivalCount)
-  }
-  return arrivals
 }
 
 /** Whether to respond now, because there is an error or `bytesMin` is reached. */
@@ -206,22 +144,6 @@ function isEnough(partitions: readonly PartitionFetched[], request: FetchRequest
     for (const slice of records) bytes += slice.length
   }
   return bytes >= request.bytesMin
-}
-
-/** Whether reading the partition again would return something else. */
-function hasUpdate(
-  hosted: HostedPartition,
-  { ends, arrivals, followed }: Seen,
-  request: FetchRequest,
-): boolean {
-  const from = ends.get(hosted) ?? offset(0)
-  const end = readLimit(hosted, request)
-  if (followed?.has(hosted) === true)
-    return end > from || hosted.isDropped() || followed.get(hosted) !== hosted.state.registration()
-  return (
-    canCompleteFetch(hosted.state, from, end) ||
-    (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.remote()?.arrivalCount)
-  )
 }
 
 /**

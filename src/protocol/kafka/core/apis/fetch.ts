@@ -1,13 +1,20 @@
 /** Fetch. Record batches are sent as the slices that the log returned, without copying. */
-import { epoch, offset } from '../../../../base/id.ts'
-import { type ErrorCode, type ItemError } from '../../../core/api/error-code.ts'
-import { type PartitionFetch, type PartitionFetched } from '../../../core/api/fetch.ts'
+import { epoch, offset, type TopicId } from '../../../../base/id.ts'
+import { type Writable } from '../../../../base/writable.ts'
+import { type ErrorCode, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
+import {
+  fetchedBytes,
+  type FetchRequest,
+  type FetchResponse,
+  type PartitionFetch,
+  type PartitionFetched,
+} from '../../../core/api/fetch.ts'
 import { PartitionMap } from '../../../../base/partition-map.ts'
 import { type Read, type Written } from '../schema.ts'
 import { fetchApi } from '../schemas/log.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { errorForClient, unknownTopic } from './partition-mapping.ts'
-import { type FetchContext, type SessionPartition } from './fetch-sessions.ts'
+import { type FetchContext, type SessionPartition, type SessionTopic } from './fetch-sessions.ts'
 import {
   errorNumber,
   kafkaApi,
@@ -34,27 +41,24 @@ export const fetch = kafkaApi(fetchApi, {
   plan(request, context) {
     const session = context.sessions.open(request)
     if (typeof session === 'number') return { response: { errorCode: session, responses: [] } }
-    const call = { request, context, session }
-    const checks: EpochCheck[] = []
-    const results = session.partitions.map((requested): PartitionResult => {
-      const entry = entryOf(requested, call)
-      if ('code' in entry) return { requested, response: failed(requested, entry) }
-      const { lastFetchedEpoch } = requested.request
-      if (lastFetchedEpoch >= 0) checks.push({ entry, lastFetchedEpoch })
-      return { requested, entry }
-    })
-    if (checks.length === 0) return read(call, results)
-    return checkDivergence(checks, (diverged) =>
-      read(
+    const call = planEntries(request, context, session)
+    const { entries, unread, checks } = call
+    if (checks.length === 0) return read(call, entries)
+    return checkDivergence(checks, (diverged) => {
+      for (const { requested, entry } of checks) {
+        const found = diverged.get(entry)
+        if (found === undefined) continue
+        unread.push(
+          'code' in found
+            ? { requested, response: failed(requested, found) }
+            : { requested, entry, divergingEpoch: found },
+        )
+      }
+      return read(
         call,
-        results.map((result) => {
-          const found = result.entry && diverged.get(result.entry)
-          if (found === undefined) return result
-          if (!('code' in found)) return { ...result, divergingEpoch: found }
-          return { requested: result.requested, response: failed(result.requested, found) }
-        }),
-      ),
-    )
+        entries.filter((entry) => !diverged.has(entry)),
+      )
+    })
   },
 })
 
@@ -63,6 +67,11 @@ interface FetchCall {
   readonly request: Read<typeof fetchApi.request>
   readonly context: PlanContext
   readonly session: FetchContext
+  /** The entries of the session's valid partitions, in order. */
+  readonly entries: readonly PartitionFetch[]
+  /** The partitions that get an error or a diverging epoch, instead of being read. */
+  readonly unread: PartitionResult[]
+  readonly checks: readonly EpochCheck[]
 }
 
 /** A requested partition with its response, or with the entry for which nothing has been found yet. */
@@ -74,42 +83,112 @@ interface PartitionResult {
   readonly divergingEpoch?: DivergingEpoch
 }
 
-function read(call: FetchCall, planned: readonly PartitionResult[]): Step<KafkaFetchResponse> {
-  const { request, context, session } = call
+/** An unchanged partition of a session keeps its entry, from which the broker sees that it is unchanged. */
+function planEntries(
+  request: FetchCall['request'],
+  context: PlanContext,
+  session: FetchContext,
+): FetchCall {
   const entries: PartitionFetch[] = []
-  for (const { entry, divergingEpoch } of planned) if (entry && !divergingEpoch) entries.push(entry)
-  const hasErrors = entries.length < planned.length
+  const unread: PartitionResult[] = []
+  const checks: EpochCheck[] = []
+  let topic: SessionTopic | undefined
+  let id: TopicId | undefined
+  for (const requested of session.partitions) {
+    if (requested.topic !== topic) id = topicIdOf(context.topics, namedAs(requested.topic, context))
+    topic = requested.topic
+    if (requested.entry !== undefined && requested.entry.topicId === id) {
+      entries.push(requested.entry)
+      continue
+    }
+    const entry = entryOf(requested, id, context)
+    if ('code' in entry) {
+      unread.push({ requested, response: failed(requested, entry) })
+      continue
+    }
+    const { lastFetchedEpoch } = requested.request
+    if (session.isIncremental) entry.knownStartOffset = requested.reportedStartOffset
+    if (lastFetchedEpoch >= 0) checks.push({ requested, entry, lastFetchedEpoch })
+    else if (session.isIncremental) requested.entry = entry
+    entries.push(entry)
+  }
+  return { request, context, session, entries, unread, checks }
+}
+
+function read(call: FetchCall, entries: readonly PartitionFetch[]): Step<KafkaFetchResponse> {
+  const { request, context, session } = call
+  const hasErrors = call.unread.length > 0
+  const fetched: Writable<FetchRequest> = {
+    waitMsMax: hasErrors ? 0 : Math.max(0, request.maxWaitMs),
+    bytesMin: request.minBytes,
+    bytesMax: Math.min(Math.max(0, request.maxBytes), context.responseBytesMax()),
+    isolation: request.isolationLevel === readCommitted ? 'committed' : 'uncommitted',
+    skipsAborted: true,
+    partitions: entries,
+  }
+  if (request.rackId !== '') fetched.rack = request.rackId
+  if (request.rackId !== '' && !session.isIncremental) fetched.needsAllOffsets = true
   return {
     operation: 'fetch',
-    request: {
-      waitMsMax: hasErrors ? 0 : Math.max(0, request.maxWaitMs),
-      bytesMin: request.minBytes,
-      bytesMax: Math.min(Math.max(0, request.maxBytes), context.responseBytesMax()),
-      isolation: request.isolationLevel === readCommitted ? 'committed' : 'uncommitted',
-      skipsAborted: true,
-      partitions: entries,
-      ...(request.rackId !== '' && { rack: request.rackId }),
-      ...(request.rackId !== '' && !session.isIncremental && { needsAllOffsets: true }),
-    },
+    request: fetched,
     timeoutMs: Math.max(0, request.maxWaitMs) + 30_000,
     next: (outcome) => {
-      const error = topLevelErrorOf(outcome)
-      const fetched = new PartitionMap<PartitionFetched>()
-      if (outcome.ok) for (const update of outcome.value.partitions) fetched.set(update, update)
-      const results = planned.map((result): PartitionResult => {
-        const { requested, entry } = result
-        if (entry === undefined) return result
-        if (error !== undefined) return { requested, response: failedRead(requested, error) }
-        const update = fetched.get(entry)
-        if (update === undefined) return result
-        if (update.records.length > 0) context.sessions.markSent(requested)
-        return { requested, response: responseOf(requested, update, call) }
-      })
-      return session.isIncremental && !hasErrors
-        ? respond(call, results)
-        : respondWithWatermarks(call, results)
+      const isSparse = session.isIncremental && !hasErrors
+      const results =
+        (isSparse && outcome.ok ? updatedResults(call, outcome.value) : undefined) ??
+        allResults(call, outcome)
+      if (outcome.ok && isLimited(fetched, outcome.value))
+        for (const { requested, response } of results)
+          if ((response?.records?.length ?? 0) > 0) context.sessions.markSent(requested)
+      return isSparse ? respond(call, results) : respondWithWatermarks(call, results)
     },
   }
+}
+
+/**
+ * Returns a result for each update, if every partition of the session was read. Returns undefined unless the updates are
+ * in request order, which denied partitions may disturb.
+ */
+function updatedResults(
+  call: FetchCall,
+  { partitions: updates }: FetchResponse,
+): readonly PartitionResult[] | undefined {
+  const results: PartitionResult[] = []
+  for (let index = 0, update; (update = updates[results.length]) !== undefined; index++) {
+    const entry = call.entries[index]
+    const requested = call.session.partitions[index]
+    if (entry === undefined || requested === undefined) return undefined
+    if (entry.partition === update.partition && entry.topicId === update.topicId)
+      results.push({ requested, response: responseOf(requested, update, call) })
+  }
+  return results
+}
+
+/** Returns a result for each partition of the session. */
+function allResults(call: FetchCall, outcome: Outcome<FetchResponse>): readonly PartitionResult[] {
+  const error = topLevelErrorOf(outcome)
+  const updates = new PartitionMap<PartitionFetched>()
+  if (outcome.ok) for (const update of outcome.value.partitions) updates.set(update, update)
+  const unread = new Map(call.unread.map((result) => [result.requested, result]))
+  const checked = new Set(call.checks.map(({ requested }) => requested))
+  let entryCount = 0
+  return call.session.partitions.map((requested): PartitionResult => {
+    const hasEntry = !unread.has(requested) || checked.has(requested)
+    const entry = hasEntry ? call.entries[entryCount++] : undefined
+    const result = unread.get(requested) ?? { requested, ...(entry && { entry }) }
+    if (result.entry === undefined) return result
+    if (error !== undefined) return { requested, response: failedRead(requested, error) }
+    const update = updates.get(result.entry)
+    return update ? { requested, response: responseOf(requested, update, call) } : result
+  })
+}
+
+/** Whether the size limit may have cost a partition some of its records, so that the order of the partitions matters. */
+function isLimited({ bytesMax }: FetchRequest, response: FetchResponse): boolean {
+  return (
+    response.partitions.some(({ records }) => records.length === 0) ||
+    fetchedBytes(response) >= bytesMax / 2
+  )
 }
 
 /**
@@ -160,69 +239,84 @@ function respond(
   { context, session }: FetchCall,
   results: readonly PartitionResult[],
 ): Step<KafkaFetchResponse> {
-  const topics = new Map<
-    string,
-    { topic: string; topicId: string; partitions: PartitionResponse[] }
-  >()
+  const responses: TopicResponse[] = []
+  /** Created by the second topic. */
+  let byTopic: Map<SessionTopic, TopicResponse> | undefined
   let hints: LeaderHints | undefined
   for (const result of results) {
     let { response } = result
-    if (response === undefined) continue
-    const { topic, topicId, reported } = result.requested
-    if (session.isIncremental && !hasNews(response, reported)) continue
-    reported.highWatermark = response.highWatermark
-    reported.logStartOffset = response.logStartOffset ?? -1
+    const { requested } = result
+    if (response === undefined || (session.isIncremental && !hasNews(response, requested))) continue
+    const { topic } = requested
+    const { logStartOffset = -1 } = response
+    if (logStartOffset !== requested.reportedStartOffset) requested.entry = undefined
+    requested.reportedHighWatermark = response.highWatermark
+    requested.reportedStartOffset = logStartOffset
     if (response.errorCode !== 0 && context.version >= leaderHintsFrom) {
       hints ??= new LeaderHints(context)
-      const { partitionIndex, errorCode } = response
       response = {
         ...response,
-        ...hints.hintFor({ name: topic, topicId }, partitionIndex, errorCode),
+        ...hints.hintFor(topic, response.partitionIndex, response.errorCode),
       }
     }
-    const key = context.version < topicIdsFrom ? topic : topicId
-    const group = topics.get(key)
-    if (group === undefined) topics.set(key, { topic, topicId, partitions: [response] })
-    else group.partitions.push(response)
+    const [first] = responses
+    const group = first?.of === topic ? first : byTopic?.get(topic)
+    if (group !== undefined) {
+      group.partitions.push(response)
+      continue
+    }
+    const added = { of: topic, topic: topic.name, topicId: topic.topicId, partitions: [response] }
+    if (responses.push(added) > 1) (byTopic ??= new Map()).set(topic, added)
   }
   const { sessionId } = session
   const nodeEndpoints = hints?.nodeEndpoints() ?? []
-  return { response: { errorCode: 0, sessionId, responses: [...topics.values()], nodeEndpoints } }
+  return { response: { errorCode: 0, sessionId, responses, nodeEndpoints } }
+}
+
+interface TopicResponse {
+  readonly of: SessionTopic
+  readonly topic: string
+  readonly topicId: string
+  readonly partitions: PartitionResponse[]
 }
 
 /** Whether an incremental response must list the partition. */
-function hasNews(response: PartitionResponse, reported: SessionPartition['reported']): boolean {
+function hasNews(response: PartitionResponse, requested: SessionPartition): boolean {
   return (
-    response.highWatermark !== reported.highWatermark ||
+    response.highWatermark !== requested.reportedHighWatermark ||
     (response.records?.length ?? 0) > 0 ||
     response.errorCode !== 0 ||
-    response.logStartOffset !== reported.logStartOffset ||
+    response.logStartOffset !== requested.reportedStartOffset ||
     (response.preferredReadReplica ?? -1) >= 0 ||
     response.divergingEpoch !== undefined
   )
 }
 
+function namedAs({ name, topicId }: SessionTopic, { version }: PlanContext) {
+  return { name: version < topicIdsFrom ? name : null, topicId }
+}
+
 function entryOf(
-  { topic, topicId, request, reported }: SessionPartition,
-  { context: { topics, version }, session }: FetchCall,
-): PartitionFetch | ItemError {
-  const named = { name: version < topicIdsFrom ? topic : null, topicId }
-  const id = topicIdOf(topics, named)
+  { topic, request }: SessionPartition,
+  id: TopicId | undefined,
+  context: PlanContext,
+): Writable<PartitionFetch> | ItemError {
+  const { topics } = context
   const partition = toPartitionIndex(request.partition)
-  if (id === undefined) return unknownTopic(topics, named)
+  if (id === undefined) return unknownTopic(topics, namedAs(topic, context))
   if (partition === undefined)
-    return unknownTopic(topics, { name: topics.nameOf(id) ?? null, topicId })
+    return unknownTopic(topics, { name: topics.nameOf(id) ?? null, topicId: topic.topicId })
   if (request.fetchOffset < 0) {
     return { code: 'OFFSET_OUT_OF_RANGE', message: `there is no offset ${request.fetchOffset}` }
   }
-  return {
+  const entry: Writable<PartitionFetch> = {
     topicId: id,
     partition,
     fetchOffset: offset(request.fetchOffset),
     bytesMax: Math.max(0, request.partitionMaxBytes),
-    ...(request.currentLeaderEpoch >= 0 && { leaderEpoch: epoch(request.currentLeaderEpoch) }),
-    ...(session.isIncremental && { knownStartOffset: reported.logStartOffset }),
   }
+  if (request.currentLeaderEpoch >= 0) entry.leaderEpoch = epoch(request.currentLeaderEpoch)
+  return entry
 }
 
 /** The errors that Kafka finds before it reads a log. Its response then has an empty list of aborted transactions. */
@@ -269,8 +363,7 @@ function responseOf(
 }
 
 function failedRead(requested: SessionPartition, error: ItemError | undefined): PartitionResponse {
-  const { topic: name, topicId } = requested
-  return failed(requested, error && errorForClient({ name, topicId }, error))
+  return failed(requested, error && errorForClient(requested.topic, error))
 }
 
 /** The last epoch that both logs have, and where it ends in the leader's. */
@@ -280,6 +373,7 @@ interface DivergingEpoch {
 }
 
 interface EpochCheck {
+  readonly requested: SessionPartition
   readonly entry: PartitionFetch
   readonly lastFetchedEpoch: number
 }
