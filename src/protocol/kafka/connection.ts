@@ -59,6 +59,7 @@ interface InFlightRequest {
   readonly header: RequestHeader
   readonly api: ServedApi
   readonly context: ServerRequestContext
+  /** Valid only for a request that keeps its frame. */
   readonly frame: Uint8Array
   readonly send: (parts: readonly Uint8Array[]) => void
 }
@@ -127,6 +128,7 @@ export class KafkaConnection {
           : unauthenticatedFrameBytesMax,
       reserve: reservation.reserve.bind(reservation),
       receive: this.#onFrame.bind(this),
+      borrow: this.#borrow.bind(this),
     })
     this.#frames = frames
     this.#admission = new AdmissionQueue({
@@ -188,6 +190,14 @@ export class KafkaConnection {
   #onFrame(frame: Uint8Array): void {
     this.#reservation.release()
     if (!this.#isEnding) this.#admission.push(frame)
+  }
+
+  /** Starts a request in the socket's buffer, if it need not wait and keeps none of its bytes. */
+  #borrow(frame: Uint8Array): boolean {
+    if (this.#options.served.keepsFrame(frame) || this.#authenticator?.expectsRawToken === true)
+      return false
+    this.#reservation.release()
+    return !this.#admission.isWaiting && !this.#isAtLimit() && this.#admit(frame)
   }
 
   /** Closes the connection of a client that violates the protocol, as Kafka does. */

@@ -1,6 +1,6 @@
 /**
- * Splits the bytes of a Kafka connection into frames: a 4-byte length followed by that many bytes. Each frame has its
- * own buffer, and a socket can read the rest of a large frame directly into it. That buffer grows with the bytes
+ * Splits the bytes of a Kafka connection into frames: a 4-byte length followed by that many bytes. A frame that is kept
+ * has its own buffer, and a socket can read the rest of a large frame directly into it. That buffer grows with the bytes
  * received, so a client cannot cause a large allocation just by declaring a length.
  */
 import { Buffer } from 'node:buffer'
@@ -29,6 +29,8 @@ export interface FrameDecoderOptions {
   /** Called when the received bytes end inside a frame. Until it returns true, the buffer holds only those bytes. */
   readonly reserve: (frameBytes: number) => boolean
   readonly receive: (frame: Uint8Array) => void
+  /** Is offered a view of each frame that lies within one chunk. If it returns true, the frame is not copied or received. */
+  readonly borrow?: (frame: Uint8Array) => boolean
 }
 
 export class FrameDecoder {
@@ -57,9 +59,15 @@ export class FrameDecoder {
       at = this.#readPrefix(chunk, at)
       if (this.#prefixBytes < lengthBytes) return
       const count = Math.min(chunk.length - at, this.#length - this.#filledBytes)
-      this.#grow(this.#filledBytes + count)
-      this.#frame.set(new Uint8Array(chunk.buffer, chunk.byteOffset + at, count), this.#filledBytes)
+      const part = new Uint8Array(chunk.buffer, chunk.byteOffset + at, count)
       at += count
+      const isWhole = count === this.#length && this.#frame === noBytes
+      if (isWhole && this.#options.borrow?.(part) === true) {
+        this.#reset()
+        continue
+      }
+      this.#grow(this.#filledBytes + count)
+      this.#frame.set(part, this.#filledBytes)
       this.fill(count)
     }
   }
@@ -77,11 +85,15 @@ export class FrameDecoder {
     this.#filledBytes += count
     if (this.#filledBytes < this.#length) return
     const frame = this.#frame
+    this.#reset()
+    this.#options.receive(frame)
+  }
+
+  #reset(): void {
     this.#frame = noBytes
     this.#prefixBytes = 0
     this.#length = 0
     this.#filledBytes = 0
-    this.#options.receive(frame)
   }
 
   /** Consumes as much of the length prefix as the chunk has, and returns the position after it. */

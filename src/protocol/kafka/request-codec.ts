@@ -72,17 +72,32 @@ function tooLarge(kind: RequestKind, message: string): InvalidRequest {
   return { type: 'invalid', reason, error: { ...kind, response } }
 }
 
-/** Returns the consecutive parts of the frame, with its length prefix. Large record batches are separate parts. */
+/** Small responses share a buffer, because allocating one costs more than encoding them. */
+const slabBytes = 16 * 1024
+const slabFreeBytesMin = 1024
+let slab = new Uint8Array(0)
+
+/** Returns a part of a response that may wait for a slow client. A view would keep the entire slab alive. */
+export function detached(part: Uint8Array): Uint8Array {
+  return part.buffer.byteLength === slabBytes ? new Uint8Array(part) : part
+}
+
+/**
+ * Returns the consecutive parts of the frame, with its length prefix. Large record batches are separate parts. Pass a
+ * part through `detached` to keep it beyond this turn.
+ */
 export function encodeResponse(
   api: ServedApi,
   correlationId: number,
   body: object,
 ): readonly Uint8Array[] {
-  const writer = new WireWriter()
+  if (slab.length < slabFreeBytesMin) slab = new Uint8Array(slabBytes)
+  const writer = new WireWriter(slab)
   writer.int32(0) // Placeholder for the length, which is set below.
   writeResponseHeader(writer, correlationId, api.hasTagsInHeader)
   codecOf(api.schema, api.schema.response, api.version).write(writer, body)
   const parts = writer.finish()
+  slab = slab.subarray(writer.usedBytes)
   const [first] = parts
   if (first !== undefined) setInt32(first, 0, writer.length - 4)
   return parts

@@ -5,6 +5,7 @@
 import type { Socket } from 'node:net'
 import { releaseSlice } from '../../base/buffer-refcount.ts'
 import type { ConnectionMemory } from '../listener/memory-pool.ts'
+import { detached } from './request-codec.ts'
 import { socketWriter, type TryWrite } from '../../host/system/sockets/direct-writes.ts'
 
 /** Cheaper than `queueMicrotask`, which creates an async resource for each call. */
@@ -61,7 +62,7 @@ export class ResponseWriter {
       releaseSlice(part)
     }
     if (sentCount < parts.length && this.#socket.writable)
-      this.#enqueue(parts.slice(sentCount), sentBytes)
+      this.#enqueue(parts.slice(sentCount).map(detached), sentBytes)
   }
 
   /** Queues the parts in the socket, except for the first `sentBytes` of the first one. */
@@ -127,6 +128,7 @@ export class ResponseQueue {
     return (response) => {
       slot.response = response
       if (slot !== this.#slots[0]) {
+        slot.response = response.map(detached)
         for (const { length } of response) slot.heldBytes += length
         this.#memory.add(slot.heldBytes)
       }

@@ -1,11 +1,13 @@
 /**
  * The Kafka APIs and versions that a listener serves. ApiVersions advertises them, and all other requests are rejected.
  */
+import { int16At } from '../../base/big-endian.ts'
 import { type ApiName } from '../core/api/apis.ts'
 import { type TopicNames } from '../core/api/topic-names.ts'
 import { errorNumbers } from './core/error-numbers.ts'
 import { isFlexible } from './core/codecs.ts'
 import type { RequestHeader } from './core/header.ts'
+import { type Fields } from './core/schema.ts'
 import { apiVersionsApi } from './core/schemas/cluster.ts'
 import { type KafkaApi, type ServedVersions } from './core/apis/plan.ts'
 import { kafkaApis } from './core/apis/table.ts'
@@ -23,6 +25,7 @@ interface VersionRow extends KafkaApi {
   /** Indexed by version. */
   readonly atVersion: readonly ServedApi[]
   readonly flexibleFrom: number
+  readonly hasBytes: boolean
 }
 
 const rowsByKey = new Map<number, VersionRow>(kafkaApis.map((api) => [api.schema.key, rowOf(api)]))
@@ -35,7 +38,15 @@ function rowOf(api: KafkaApi): VersionRow {
     return { schema, needs, plan, version, hasTagsInHeader }
   })
   const flexibleFrom = schema.flexible === 'none' ? Infinity : Number.parseInt(schema.flexible)
-  return { ...api, min, max, atVersion, flexibleFrom }
+  return { ...api, min, max, atVersion, flexibleFrom, hasBytes: hasBytes(schema.request) }
+}
+
+function hasBytes(fields: Fields): boolean {
+  return Object.values(fields).some((field) => {
+    if ('each' in field) return hasBytes(field.each)
+    if ('fields' in field) return hasBytes(field.fields)
+    return field[0].endsWith('bytes') || field[0].endsWith('records')
+  })
 }
 
 /** Returns true if the request header has tagged fields. The result is irrelevant for an API that is not served. */
@@ -58,6 +69,11 @@ export class ServedApis {
       minVersion: advertisedMinVersion ?? min,
       maxVersion: max,
     }))
+  }
+
+  /** Whether the decoded request may have views of its frame. */
+  keepsFrame(frame: Uint8Array): boolean {
+    return this.#rows.get(int16At(frame, 0))?.hasBytes !== false
   }
 
   /**

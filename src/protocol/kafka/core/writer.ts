@@ -9,7 +9,6 @@ import { Slab } from '../../../base/slab.ts'
 
 /** Slices up to this size are copied, because an additional part costs the socket more than the copy. */
 const copiedBytesMax = 1024
-/** Not for messages: one that waits for a slow client would keep a whole slab alive. */
 const scratchBuffers = new Slab()
 
 /**
@@ -43,6 +42,11 @@ export class WireWriter {
   /** Number of bytes written so far. */
   get length(): number {
     return this.#partsBytes + this.#length - this.#partStart
+  }
+
+  /** The bytes of the first buffer, and of those that replaced it, that are in use. */
+  get usedBytes(): number {
+    return this.#length
   }
 
   /** Valid until the next write. */

@@ -4,11 +4,8 @@ import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { reject } from '../../../../src/protocol/core/api/error-code.ts'
 import { type ProduceResponse } from '../../../../src/protocol/core/api/produce.ts'
-import { type TopicNames } from '../../../../src/protocol/core/api/topic-names.ts'
 import { apiVersionsApi, metadataApi } from '../../../../src/protocol/kafka/core/schemas/cluster.ts'
 import { fetchApi, produceApi } from '../../../../src/protocol/kafka/core/schemas/log.ts'
-import { encodeResponse } from '../../../../src/protocol/kafka/request-codec.ts'
-import { type ServedApi, ServedApis } from '../../../../src/protocol/kafka/served-apis.ts'
 import { pipelineLimits } from '../../../../src/protocol/listener/limits.ts'
 import { RejectionLog } from '../../../../src/protocol/listener/rejection-log.ts'
 import { systemClock } from '../../../../src/host/system/system-clock.ts'
@@ -345,11 +342,26 @@ test('the bytes that follow an invalid length cause no uncaught exception', asyn
   await listener.close({ graceMs: 0 })
 })
 
-test('a short response shares no buffer with others, because it may wait for a slow client', () => {
-  const header = { apiKey: apiVersionsApi.key, version: 0, correlationId: 1, clientId: '' }
-  const api = new ServedApis([], topics as TopicNames).find(header) as ServedApi
-  const [first, second] = [1, 2].map((id) => encodeResponse(api, id, {})[0].buffer)
-  expect(first).not.toBe(second)
+test('a produce request keeps its records while later requests reuse the buffer of the socket', async () => {
+  const fetched = deferred<undefined>()
+  let records: Uint8Array | undefined
+  const { listener, peer } = await open({
+    produce: async ({ partitions }) => {
+      records = partitions[0]?.records
+      peer.send(metadataApi, 1, 2, { topics: [{ name: 'x'.repeat(200) }] } as never)
+      await fetched.promise
+      return producedAt(0)
+    },
+    metadata: async () => {
+      fetched.resolve(undefined)
+      return Promise.resolve(reject('NOT_READY', 'not needed'))
+    },
+  })
+  peer.send(produceApi, 9, 1, requestOf(-1))
+  await fetched.promise
+  expect(records).toEqual(new Uint8Array(100))
+  await peer[Symbol.asyncDispose]()
+  await listener.close({ graceMs: 0 })
 })
 
 test('the watermarks of an empty fetch are looked up only after the broker has finished completing it', async () => {

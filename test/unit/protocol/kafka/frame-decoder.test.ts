@@ -150,3 +150,17 @@ test('a paused socket notices that its client has disconnected', async () => {
   client.end()
   await expect(once(socket, 'close')).resolves.toEqual([false])
 })
+
+test('a borrowed frame is not received, and the frames keep their order for any chunk size', () => {
+  const bodies = [1, 2, 1, 1, 2].map((fill, index) => Buffer.alloc(1 + 7 * index, fill))
+  const bytes = framed(bodies)
+  for (let size = 1; size <= bytes.length; size++) {
+    const taken: Uint8Array[] = []
+    const frames = decoderOf({
+      receive: (frame) => taken.push(frame),
+      borrow: (frame) => frame[0] === 1 && taken.push(Buffer.from(frame)) > 0,
+    })
+    for (let at = 0; at < bytes.length; at += size) frames.push(bytes.subarray(at, at + size))
+    expect([taken, frames.isInFrame]).toEqual([bodies, false])
+  }
+})

@@ -5,7 +5,9 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { trackBuffer } from '../../../../src/base/buffer-refcount.ts'
-import { ResponseWriter } from '../../../../src/protocol/kafka/response-writer.ts'
+import { encodeResponse } from '../../../../src/protocol/kafka/request-codec.ts'
+import { ResponseQueue, ResponseWriter } from '../../../../src/protocol/kafka/response-writer.ts'
+import { type ServedApi, ServedApis } from '../../../../src/protocol/kafka/served-apis.ts'
 
 async function open() {
   const server = createServer().listen(0, '127.0.0.1')
@@ -81,4 +83,28 @@ test('a response for a closed connection does not reach the next owner of its de
   closed.writer.write([Buffer.of(1)], false)
   const received = await Promise.all([buffer(client.end()), buffer(socket.end())])
   expect(received.map(({ length }) => length)).toEqual([0, 0])
+})
+
+function shortResponse(): readonly Uint8Array[] {
+  const header = { apiKey: 18, version: 0, correlationId: 1, clientId: undefined }
+  const api = new ServedApis([], {} as never).find(header) as ServedApi
+  return encodeResponse(api, 1, { errorCode: 0, apiKeys: [] })
+}
+
+test('a short response that waits for a slow client shares no buffer with others', async () => {
+  const { socket, writer } = await (await open())()
+  writer.write([Buffer.alloc(64_000_000)], false)
+  const queued: Uint8Array[] = []
+  socket.write = (part: Uint8Array) => queued.push(part) > 0
+  writer.write(shortResponse(), false)
+  expect(queued.map(({ buffer }) => buffer.byteLength)).toEqual([14])
+})
+
+test('a short response that waits for an earlier one shares no buffer with others', () => {
+  const sent: Uint8Array[] = []
+  const queue = new ResponseQueue((parts) => sent.push(...parts), { add: () => undefined } as never)
+  const [first, second] = [queue.reserve(), queue.reserve()]
+  second(shortResponse())
+  first([])
+  expect(sent.map(({ buffer }) => buffer.byteLength)).toEqual([14])
 })
