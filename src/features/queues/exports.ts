@@ -62,6 +62,7 @@ export {
   type JobInfo,
   type JobListOptions,
   type JobOptions,
+  type JobSelector,
   type RetriedJob,
   type RetryJobOptions,
   type JobState,

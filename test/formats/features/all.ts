@@ -1,7 +1,7 @@
 /** The features of an archive, in the order in which they are written and checked. */
 import { type Feature } from '../feature.ts'
 import { groups, openTransaction, transactions } from './coordinators.ts'
-import { followedJobs, orderedJobs } from './job-queues.ts'
+import { declaredSchedules, followedJobs, orderedJobs, outboxJobs } from './job-queues.ts'
 import { keyOrder } from './key-order.ts'
 import { compaction, erasure, journal, records } from './logs.ts'
 import { featureLevel, mirror, protection, quotas, schemas, security, topics } from './metadata.ts'
@@ -15,7 +15,7 @@ const features = [
   [featureLevel, topics, security, quotas, schemas, mirror, protection, keyOrder],
   [records, compaction, erasure, groups, transactions, streams, streamsHistory],
   [queue, queueLimits, jobStatuses, scheduledRecords, schedules, deduplication, receipts],
-  [orderedJobs, followedJobs],
+  [orderedJobs, followedJobs, outboxJobs, declaredSchedules],
   [tiered, table, erasedRows, restorePoints],
   [runningJob, openTransaction, journal],
 ].flat()

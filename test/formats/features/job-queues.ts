@@ -69,3 +69,47 @@ export const followedJobs: Feature = {
     assert.partialDeepStrictEqual(await jobOf('replaced'), { state: 'scheduled', value: 'new' })
   },
 }
+
+const outboxIds = ['0', '1'].map((digit) => `00000000-0000-4000-8000-00000000000${digit}`)
+
+export const outboxJobs: Feature = {
+  name: 'aliases of the jobs from an outbox',
+  level: 10,
+  isBackedUp: true,
+  async write({ client }) {
+    const jobs = await client.jobs('from-outbox', { version: 1 })
+    const writer = await jobs.outboxWriter({})
+    await using producer = client.producer({ transactionalId: 'outbox' })
+    await producer.transaction(async (transaction) => {
+      for (const [at, id] of outboxIds.entries()) {
+        const times = { addedAtMs: Date.now(), readAtMs: Date.now() }
+        const options = at === 0 ? {} : { delayMs: dayMs }
+        await writer.prepare({ id, json: String(at), options, ...times })(transaction)
+      }
+    })
+    await waitUntil('the aliases are resolved', async () =>
+      (await Promise.all(outboxIds.map(async (id) => jobs.get(id)))).every(Boolean),
+    )
+  },
+  async check({ client }) {
+    const jobs = await client.jobs('from-outbox')
+    assert.partialDeepStrictEqual(await Promise.all(outboxIds.map(async (id) => jobs.get(id))), [
+      { state: 'waiting', value: 0 },
+      { state: 'scheduled', value: 1 },
+    ])
+  },
+}
+
+export const declaredSchedules: Feature = {
+  name: 'declared schedules',
+  level: 10,
+  isBackedUp: true,
+  async write({ client }) {
+    await client.jobs('declaring', { schedules: { weekly: { everyMs: 7 * dayMs, value: 1 } } })
+  },
+  async check({ client }) {
+    assert.equal((await (await client.jobs('declaring')).schedules()).length, 1)
+    const jobs = await client.jobs('declaring', { version: 2 })
+    await waitUntil('the schedule is retired', async () => (await jobs.schedules()).length === 0)
+  },
+}

@@ -1,6 +1,6 @@
 /** Shows a job in JSON, with every field present. */
 import { type JobView } from '../core/views/job-views.ts'
-import { type JobInfo } from '../client/admin/jobs/job-types.ts'
+import { type JobInfo, type JobSelector } from '../client/admin/jobs/job-types.ts'
 import { jsonBytes } from '../../../app/operations/json-record.ts'
 
 export function jobJson(job: JobInfo): JobView {
@@ -23,4 +23,9 @@ export function jobJson(job: JobInfo): JobView {
     value: jsonBytes(job.value),
     valueBytes: job.valueBytes ?? null,
   }
+}
+
+/** Selects a job by the ID that a command or a request has, which may be a `uniqueId`. */
+export function jobSelectorOf(id: string, isUnique = false): JobSelector {
+  return isUnique ? { uniqueId: id } : id
 }

@@ -4,7 +4,7 @@ import { commandLine } from '../../../base/command-line.ts'
 import { type JobInfo, type JobState, jobStates } from '../client/admin/jobs/job-types.ts'
 import { CommandError } from '../../../app/operations/failure.ts'
 import { parseInteger } from '../../../app/operations/integers.ts'
-import { jobJson } from '../admin/job-json.ts'
+import { jobJson, jobSelectorOf } from '../admin/job-json.ts'
 import {
   type RecordPreview,
   withReadableFields,
@@ -20,13 +20,19 @@ interface GroupFlag {
   readonly group?: string
 }
 
+interface JobFlags extends GroupFlag {
+  readonly unique?: boolean
+}
+
 const help = `
 A job's ID is the id that add or send returned, the id in a handler, or an ID from sluice job list.
+With --unique, it is the uniqueId with which the job was added.
 
 Examples:
   sluice job counts
   sluice job list mails --state dead
   sluice job retry mails 2-1517
+  sluice job cancel syncs sync-ann --unique
   sluice job get jobs Zk3v9QeLT2y8uXw1aBcDeg:0:17 --group resize
   sluice job cancel jobs Zk3v9QeLT2y8uXw1aBcDeg:0:17 --group resize`
 
@@ -34,6 +40,8 @@ const groupOption = [
   '--group <name>',
   'the share group of the queue (default: the topic, as with client.jobs)',
 ] as const
+
+const uniqueOption = ['--unique', "the ID is the job's uniqueId"] as const
 
 export function addCommand(program: Command): void {
   const job = program
@@ -44,6 +52,7 @@ export function addCommand(program: Command): void {
     .command('get <topic> <id>')
     .description("Show a job's state, attempts, last error, progress and result")
     .option(...groupOption)
+    .option(...uniqueOption)
     .action(get)
   job
     .command('list <topic>')
@@ -69,23 +78,25 @@ export function addCommand(program: Command): void {
       'the deadLetter topic of its workers (default: TOPIC.GROUP.dead or TOPIC.dead)',
     )
     .option('--all-groups', 'retry a dead job even if other groups receive it again')
+    .option(...uniqueOption)
     .action(retry)
   job
     .command('cancel <topic> <id>')
     .description('Cancel a job, and abort its handler if it is running')
     .option(...groupOption)
+    .option(...uniqueOption)
     .action(cancel)
 }
 
 async function get(
   topic: string,
   id: string,
-  { group = topic }: GroupFlag,
+  { group = topic, unique }: JobFlags,
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
   const { job, blockedBy } = await withQueue(shell, group, async (client) => {
-    const found = await client.admin.queues.getJob(topic, id, { group })
+    const found = await client.admin.queues.getJob(topic, jobSelectorOf(id, unique), { group })
     const [shown] = await readable(client, found === undefined ? [] : [found])
     return {
       job: shown,
@@ -171,12 +182,13 @@ async function retry(
     group = topic,
     deadLetter,
     allGroups,
-  }: GroupFlag & { readonly deadLetter?: string; readonly allGroups?: boolean },
+    unique,
+  }: JobFlags & { readonly deadLetter?: string; readonly allGroups?: boolean },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
   const { isRetried, state } = await withQueue(shell, group, async ({ admin }) =>
-    admin.queues.retryJob(topic, id, { group, deadLetter, allGroups }),
+    admin.queues.retryJob(topic, jobSelectorOf(id, unique), { group, deadLetter, allGroups }),
   )
   if (state === undefined) throw notFound(topic, id, group)
   if (!isRetried)
@@ -192,12 +204,12 @@ async function retry(
 async function cancel(
   topic: string,
   id: string,
-  { group = topic }: GroupFlag,
+  { group = topic, unique }: JobFlags,
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
   const { isCancelled, state } = await withQueue(shell, group, async ({ admin }) =>
-    admin.queues.cancelJob(topic, id, { group }),
+    admin.queues.cancelJob(topic, jobSelectorOf(id, unique), { group }),
   )
   if (state === undefined) throw notFound(topic, id, group)
   if (!isCancelled)

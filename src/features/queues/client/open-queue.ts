@@ -51,5 +51,7 @@ export async function openJobs<T, R>(
   const queue = <V>(topic: TopicHandle<string, V>, given: QueueOptions): Queue<string, V> =>
     openQueue(client, topic, given)
   const deps = { admin, declarer, producer, queue, ports: cluster.ports }
-  return new JobQueue(deps, { name, declared }, options)
+  const jobs = new JobQueue<T, R>(deps, { name, declared }, options)
+  if (declared?.isOutdated !== true) await jobs.declareSchedules(options)
+  return jobs
 }

@@ -7,7 +7,7 @@ import { type JobInfo } from '../client/admin/jobs/job-types.ts'
 import { configsOf } from '../client/admin/queue-limit-configs.ts'
 import { throwItemError } from '../../../client/cluster/lost-response.ts'
 import { SluiceError } from '../../../client/errors.ts'
-import { jobJson } from '../admin/job-json.ts'
+import { jobJson, jobSelectorOf } from '../admin/job-json.ts'
 import { withReadableFields } from '../../../app/operations/readable-previews.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
 import { requirePermission, VisibleStatus } from '../../../app/web/status/visible-status.ts'
@@ -59,9 +59,9 @@ export const jobHandlers = {
   },
 
   'POST /topics/{topic}/jobs/retry': async ({ access, name: topic, input }) => {
-    const { group, id, allGroups = false } = input
+    const { group, allGroups = false } = input
     await requirePermission(access, 'read', 'group', [group])
-    const { state, topic: level } = await jobOf(access, topic, input)
+    const { id, state, topic: level } = await jobOf(access, topic, input)
     const notRetried = (current = 'gone'): SluiceError =>
       new SluiceError(
         'INVALID_ARGUMENT',
@@ -83,9 +83,9 @@ export const jobHandlers = {
   },
 
   'POST /topics/{topic}/jobs/cancel': async ({ access, name: topic, input }) => {
-    const { group, id } = input
+    const { group } = input
     await requirePermission(access, 'read', 'group', [group])
-    const { state } = await jobOf(access, topic, input)
+    const { id, state } = await jobOf(access, topic, input)
     const ended = (final = 'gone'): SluiceError =>
       new SluiceError('INVALID_ARGUMENT', `Job ${id} cannot be cancelled: it is already ${final}.`)
     if (state === 'completed' || state === 'dead') throw ended(state)
@@ -172,10 +172,14 @@ async function requireQueue(access: ClusterAccess, topic: string, group: string)
 async function jobOf(
   access: ClusterAccess,
   topic: string,
-  { group, id }: { readonly group: string; readonly id: string },
+  {
+    group,
+    id,
+    unique,
+  }: { readonly group: string; readonly id: string; readonly unique?: boolean | undefined },
 ): Promise<JobInfo> {
   await requireQueue(access, topic, group)
-  const job = await access.client().admin.queues.getJob(topic, id, { group })
+  const job = await access.client().admin.queues.getJob(topic, jobSelectorOf(id, unique), { group })
   if (job !== undefined) return job
   throw new SluiceError(
     'RESOURCE_NOT_FOUND',

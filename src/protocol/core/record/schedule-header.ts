@@ -19,8 +19,11 @@ export interface Deduplication {
   readonly windowMs?: number | undefined
   /** With `replace`: the record is due at most this long after the first of those that it replaces. */
   readonly debounceMsMax?: number | undefined
-  /** The ID applies to all priority levels of a job queue. With `unique`, it is taken until its job has finished. */
-  readonly scope?: 'queue' | 'unique' | undefined
+  /**
+   * The ID applies to all priority levels of a job queue. With `unique`, it is taken until its job has finished. With
+   * `alias`, the record is not delivered, and makes the ID lead to the job that its value names.
+   */
+  readonly scope?: 'queue' | 'unique' | 'alias' | undefined
 }
 
 /** The destination and due time of a scheduled record. */
@@ -41,6 +44,8 @@ const deduplicationHeaderName = 'later-id'
 const timedHeaderName = 'later-id-timed'
 /** With a `scope`. */
 const jobHeaderName = 'later-id-job'
+/** An alias has its own name, so that a broker that would deliver it rejects it. */
+const aliasHeaderName = 'later-alias'
 
 /** Encodes the header that must come first in a scheduled record. */
 export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
@@ -54,6 +59,7 @@ export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
   writer.varint(spec.partition).varint(spec.metadataOffset)
   if (deduplication === undefined) return { name: scheduleHeaderName, value: writer.finish() }
   writer.text(deduplication.id)
+  if (deduplication.scope === 'alias') return { name: aliasHeaderName, value: writer.finish() }
   const durationMs = deduplication.windowMs ?? deduplication.debounceMsMax
   if (deduplication.scope !== undefined)
     return { name: jobHeaderName, value: writer.int64(durationMs ?? 0).finish() }
@@ -69,12 +75,14 @@ export function decodeScheduleHeader(header: RecordHeader | undefined): Schedule
   if (header?.value === undefined) return undefined
   const isJob = header.name === jobHeaderName
   const isTimed = isJob || header.name === timedHeaderName
-  const hasId = isTimed || header.name === deduplicationHeaderName
+  const isAlias = header.name === aliasHeaderName
+  const hasId = isTimed || isAlias || header.name === deduplicationHeaderName
   if (!hasId && header.name !== scheduleHeaderName) return undefined
   const reader = new ByteReader(header.value)
   const flags = reader.uint8()
   const readDeduplication = (): Deduplication => {
     const [id, ms] = [reader.text(), isTimed ? reader.int64() : undefined]
+    if (isAlias) return { id, ifPending: 'keep', scope: 'alias' }
     const durationMs = isJob && ms === 0 ? undefined : ms
     const scoped = isJob && ({ scope: (flags & 8) === 0 ? 'queue' : 'unique' } as const)
     return (flags & 4) === 0

@@ -10,7 +10,7 @@
  * predecessors.
  */
 import { assert } from '../../../../base/assert.ts'
-import { offset, partitionKey, type Epoch } from '../../../../base/id.ts'
+import { offset, partitionKey, type Epoch, type Offset } from '../../../../base/id.ts'
 import {
   type ItemError,
   reject,
@@ -20,7 +20,14 @@ import {
 import { ResolvedTime } from '../../core/schedule/deduplication.ts'
 import { hasShare } from '../../../../base/fair-share.ts'
 import { expireReceipt } from '../../core/schedule/receipt-expiry.ts'
-import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/schedule/records.ts'
+import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
+import { isRetired } from '../../core/schedule/repeating/declared-schedules.ts'
+import {
+  scheduleCodec,
+  scheduleKey,
+  type DeliveryBatch,
+  type ClockStamp,
+} from '../../core/schedule/records.ts'
 import {
   occurrenceCountMax,
   produceOccurrences,
@@ -118,6 +125,8 @@ export class Dispatcher {
   /** The end offset of the last round in the log. */
   #roundEnd = offset(0)
   #stamp: ClockStamp | undefined
+  /** The configs under which no schedule was left to retire. Under those, none can be added either. */
+  #configsWithoutRetired: MetadataImage['configs'] | undefined
   /** The partition epoch, and the elapsed time at which it was first seen. */
   #replicas = { epoch: -1, sinceMs: 0 }
   #producer: { readonly producerId: number; producerEpoch: number } | 'asked' | undefined
@@ -212,7 +221,7 @@ export class Dispatcher {
     }
     await this.#resolveIncoming(round)
     await this.#expireReceipts(round)
-    await this.#produceOccurrences(round)
+    await this.#produceOccurrences(round, this.#retireSchedules(round))
     await this.#decideChanges(round)
     const hasProducer = await this.#startDeliveries(round, now)
     // A round with change requests always writes a record, because only a commit proves that this broker was still the
@@ -303,7 +312,23 @@ export class Dispatcher {
       expireReceipt(round, await this.index.laneEntry(id), this.#options.deps.mayBeUnfinished)
   }
 
-  async #produceOccurrences(round: Round): Promise<void> {
+  /** Removes the declared schedules that their queues no longer list, and returns their IDs. */
+  #retireSchedules(round: Round): readonly Offset[] {
+    const { image } = round.validator
+    if (image.configs === this.#configsWithoutRetired) return []
+    const retired: Offset[] = []
+    for (const [id, { entry, declaredVersion }] of this.index.schedule.summaries) {
+      if (!isRetired(image, entry, declaredVersion)) continue
+      retired.push(id)
+      if (round.isFull()) break
+      round.write(id, undefined)
+      round.assign(scheduleKey(entry.topic, entry.name ?? ''), undefined)
+    }
+    if (retired.length === 0) this.#configsWithoutRetired = image.configs
+    return retired
+  }
+
+  async #produceOccurrences(round: Round, retired: readonly Offset[]): Promise<void> {
     const lane = this.index.schedule.sharedLane('repeat')
     const nowMs = round.now.timeOfDayMs
     if (lane === undefined || lane.first.dueMs > nowMs) return
@@ -311,6 +336,7 @@ export class Dispatcher {
     let remainingCount = occurrenceCountMax
     for (const { id } of await this.index.dueRows(lane, nowMs, occurrenceCountMax)) {
       if (round.isFull() || remainingCount === 0) break
+      if (retired.includes(id)) continue
       const stored = round.latest(await this.index.laneEntry(id))
       remainingCount -= produceOccurrences(round, stored, remainingCount, {
         charge,

@@ -1,5 +1,6 @@
 /** Lists the entries in the index of one `__scheduled` partition for operators. It runs concurrently with replay. */
 import { offset, type Offset, type TopicId, partitionKey } from '../../../../base/id.ts'
+import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { type JobRange } from '../../core/api/jobs.ts'
 import {
   scheduledCountMax,
@@ -160,7 +161,7 @@ export async function windowsIn(
   return ids
 }
 
-/** Like `describeEntries`, for the entry that has a deduplication ID. */
+/** Like `describeEntries`, for the entry that has a deduplication ID or an alias. In a job queue, it may be of any level. */
 export async function describeNamed(
   replica: ScheduleReplica,
   index: ScheduleIndex,
@@ -169,11 +170,14 @@ export async function describeNamed(
 ): Promise<ScheduledOutcome> {
   const topicId = request.validator.image.topicIds.get(request.topic)
   const id = topicId === undefined ? undefined : index.idOf(deduplicationKey(topicId, name))
-  if (id === undefined) return { state: 'unknown' }
-  const [outcome] = await describeEntries(replica, index, { ...request, ids: [id] })
+  const bytes = id === undefined ? undefined : index.read(id)
+  const topic = bytes && decodeEntry(bytes).topic
+  if (id === undefined || topic === undefined || ![topic, queueOf(topic)].includes(request.topic))
+    return { state: 'unknown' }
+  const [outcome] = await describeEntries(replica, index, { ...request, topic, ids: [id] })
   return outcome === undefined || outcome.state === 'unknown'
     ? { state: 'unknown' }
-    : { ...outcome, originalId: id }
+    : { originalId: id, ...outcome }
 }
 
 /** Returns all schedules, those of one topic with the start of their keys and values, or one with its definition. */

@@ -28,6 +28,7 @@ import {
   type JobInfo,
   type JobListOptions,
   type JobOptions,
+  type JobSelector,
   type GetJobOptions,
   type JobCountOptions,
   type JobCounts,
@@ -136,7 +137,7 @@ export class QueueAdmin {
    */
   async getJob(
     topic: NamedTopic,
-    id: string,
+    id: JobSelector,
     options: GetJobOptions,
   ): Promise<JobInfo | undefined> {
     return this.#jobs.get(topic, id, options)
@@ -162,7 +163,11 @@ export class QueueAdmin {
    *
    * @throws SluiceError `GROUP_ID_NOT_FOUND` if there is no such share group.
    */
-  async cancelJob(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {
+  async cancelJob(
+    topic: NamedTopic,
+    id: JobSelector,
+    options: CancelJobOptions,
+  ): Promise<CancelledJob> {
     return this.#jobs.cancel(topic, id, options)
   }
 
@@ -172,7 +177,11 @@ export class QueueAdmin {
    *
    * @throws SluiceError `JOB_NOT_FOUND` if neither its topic nor the dead-letter topic has a dead job's record.
    */
-  async retryJob(topic: NamedTopic, id: string, options: RetryJobOptions): Promise<RetriedJob> {
+  async retryJob(
+    topic: NamedTopic,
+    id: JobSelector,
+    options: RetryJobOptions,
+  ): Promise<RetriedJob> {
     return this.#jobs.retry(topic, id, options)
   }
 
@@ -182,7 +191,7 @@ export class QueueAdmin {
    * could not be stored, and with `TIMED_OUT` after `timeoutMs`, which does not cancel the job. With a `signal` and no
    * `timeoutMs`, it waits until the signal aborts.
    */
-  async waitForResult(topic: NamedTopic, id: string, options: JobOptions): Promise<unknown> {
+  async waitForResult(topic: NamedTopic, id: JobSelector, options: JobOptions): Promise<unknown> {
     return this.#jobs.waitForResult(topic, id, options)
   }
 

@@ -37,7 +37,7 @@ const addNames = [
 ]
 
 /** Hints for the option names of BullMQ and of `producer.send`. */
-const hints = {
+export const addHints = {
   delay: 'use delayMs',
   jobId: 'use uniqueId',
   deduplication: 'use uniqueId or deduplicationId',
@@ -103,7 +103,7 @@ export class JobCodec<T> {
   /** Throws `INVALID_ARGUMENT`. */
   recordOf(value: T, options: AddJobOptions): JobRecord<string, T> {
     checkIsObject(options, "add(value, { priority: 'high' })")
-    checkNames('add', options, addNames, hints)
+    checkNames('add', options, addNames, addHints)
     const { delayMs, deliverAtMs, ttlMs, uniqueId, deduplicationId, ifPending, debounceMsMax } =
       options
     checkCount('ttlMs', ttlMs)

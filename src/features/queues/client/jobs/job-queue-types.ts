@@ -14,7 +14,7 @@ import {
 
 /**
  * The declaration of a job queue. Every process that passes options must pass the same ones, or another `version`.
- * Functions, `schema` and `partitions` are not compared.
+ * Functions, `schema`, `partitions` and the values of `schedules` are not compared.
  */
 export interface JobQueueOptions<T = unknown> extends CallOptions {
   /**
@@ -44,6 +44,8 @@ export interface JobQueueOptions<T = unknown> extends CallOptions {
   readonly deduplicationWindowMs?: number | undefined
   /** No attempt starts later than this many ms after a job was due, and the job is then dead. Default: no limit. */
   readonly ttlMs?: number | undefined
+  /** The repeating jobs, by name. A higher `version` that no longer lists one removes it. Default: none. */
+  readonly schedules?: Readonly<Record<string, JobSchedule<T>>> | undefined
   /** Validates values when they are added and read. Any Standard Schema works, such as Zod's. Default: none. */
   readonly schema?: StandardSchema<T> | undefined
   /** The partitions of each topic that the call creates, which spread a queue over brokers. Default: `num.partitions`. */

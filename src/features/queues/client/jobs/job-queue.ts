@@ -1,6 +1,7 @@
 /** Implements `client.jobs`. It holds no job state: each method calls the producer, a worker or the admin client. */
 import { queueDefaults } from '../../../../config/client-defaults.ts'
 import { deadJobsTopic, queueOf } from '../../../../cluster/ownership/core/names.ts'
+import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { type Admin } from '../../../../client/admin/admin.ts'
 import { type ClientPorts } from '../../../../client/cluster/cluster-view.ts'
@@ -22,6 +23,7 @@ import {
   type JobCounts,
   type JobListOptions,
   type JobOptions,
+  type JobSelector,
   type JobState,
   type RetriedJob,
 } from '../admin/jobs/job-types.ts'
@@ -29,6 +31,7 @@ import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin
 import { type QueueOptions } from '../worker/queue-options.ts'
 import { workerVersion } from '../worker/newer-jobs.ts'
 import { allowsLinger, execution, type Queue } from '../worker/queue.ts'
+import { setDeclaredSchedules } from './declared-schedules.ts'
 import { JobCodec } from './job-codec.ts'
 import { checkWork, executionOf, type Work } from './job-handlers.ts'
 import {
@@ -43,6 +46,7 @@ import {
   type RetryOptions,
   type WorkOptions,
 } from './job-queue-types.ts'
+import { OutboxJobWriter } from './outbox-jobs.ts'
 import { type DeclaredQueue, type QueueDeclarer } from './queue-declarer.ts'
 import { runOptionsOf } from './queue-definition.ts'
 
@@ -219,6 +223,36 @@ export class JobQueue<T = unknown, R = unknown> {
   ): Promise<ChangedSchedule> {
     checkIsObject(schedule, "{ cron: '0 3 * * *', value }")
     checkSelector('schedule', options)
+    return this.#setSchedule(name, schedule, options, [])
+  }
+
+  /**
+   * Sets the `schedules` of the queue's options.
+   *
+   * @internal
+   */
+  async declareSchedules({ signal, timeoutMs }: CallOptions): Promise<void> {
+    const call = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+    await setDeclaredSchedules(this.#options, async (name, schedule, mark) =>
+      this.#setSchedule(name, schedule, call, [mark]),
+    )
+  }
+
+  /**
+   * Returns the writer with which a connector delivers the jobs of an outbox.
+   *
+   * @internal
+   */
+  async outboxWriter(call: CallOptions): Promise<OutboxJobWriter> {
+    return new OutboxJobWriter((await this.#open(call)).queue)
+  }
+
+  async #setSchedule(
+    name: string,
+    schedule: JobSchedule<T>,
+    options: CallOptions,
+    marks: readonly RecordHeader[],
+  ): Promise<ChangedSchedule> {
     const codec = this.#codec ?? (await this.#create(options))
     const { schedules } = this.#deps.admin
     const { priority, skipIfUnfinished = false, ...given } = schedule
@@ -226,7 +260,7 @@ export class JobQueue<T = unknown, R = unknown> {
     const input = {
       ...given,
       key: codec.keyOf(given.value),
-      ...(codec.headers && { headers: codec.headers }),
+      headers: [...(codec.headers ?? []), ...marks],
       ...(skipIfUnfinished && { skipIfUnfinishedIn: this.name }),
     }
     let changed = await schedules.upsert<string, T>(topic, name, input, {
@@ -256,8 +290,8 @@ export class JobQueue<T = unknown, R = unknown> {
     )
   }
 
-  /** Returns a job, or undefined if the queue has no such job or its status has expired. Rejects with `JOB_STATUS_EVICTED` after an eviction. */
-  async get(id: string, options: CallOptions = {}): Promise<JobDetails<T, R> | undefined> {
+  /** Returns a job by its ID or its `{ uniqueId }`, or undefined if the queue has no such job or its status has expired. Rejects with `JOB_STATUS_EVICTED` after an eviction. */
+  async get(id: JobSelector, options: CallOptions = {}): Promise<JobDetails<T, R> | undefined> {
     const codec = await this.#open(options)
     const job = await this.#deps.admin.queues.getJob(this.name, id, {
       ...this.#inGroup('get', options),
@@ -300,7 +334,7 @@ export class JobQueue<T = unknown, R = unknown> {
    * `JOB_FAILED`, `JOB_CANCELLED`, `JOB_STATUS_EVICTED` or `JOB_NOT_FOUND`, and with `TIMED_OUT` after `timeoutMs`, which leaves the job as it is.
    * With a `signal` and no `timeoutMs`, it waits until the signal aborts.
    */
-  async result(id: string, options: CallOptions = {}): Promise<R> {
+  async result(id: JobSelector, options: CallOptions = {}): Promise<R> {
     if ((await this.#open(options)).queue.definition.results === undefined)
       rejectOption(`queue ${this.name} stores no results: declare it with results: true`)
     // decoder: the caller vouches for the type, as with JSON.parse
@@ -312,14 +346,14 @@ export class JobQueue<T = unknown, R = unknown> {
   }
 
   /** Runs a scheduled or retrying job now, or gives a dead job its attempts again. The job keeps its ID. */
-  async retry(id: string, options: RetryOptions = {}): Promise<RetriedJob> {
+  async retry(id: JobSelector, options: RetryOptions = {}): Promise<RetriedJob> {
     checkSelector('retry', options, ['allGroups'])
     await this.#open(options)
     return this.#deps.admin.queues.retryJob(this.name, id, { ...options, group: this.name })
   }
 
   /** Cancels an unfinished job. If it is running, its handler's `signal` aborts. */
-  async cancel(id: string, options: CallOptions = {}): Promise<CancelledJob> {
+  async cancel(id: JobSelector, options: CallOptions = {}): Promise<CancelledJob> {
     await this.#open(options)
     return this.#deps.admin.queues.cancelJob(this.name, id, {
       ...this.#inGroup('cancel', options),

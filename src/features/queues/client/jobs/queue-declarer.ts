@@ -54,6 +54,8 @@ export interface DeclaredQueue {
   readonly definition: QueueDefinition
   /** Includes the levels that are no longer declared, which may still hold jobs. */
   readonly weights: Readonly<Record<string, number>>
+  /** The cluster has a higher version than `definition`. */
+  readonly isOutdated?: boolean
 }
 
 /** The wait for a broker to learn of the definition with which another process has won. */
@@ -100,7 +102,12 @@ export class QueueDeclarer {
         isStored: stored !== undefined,
       })
       if (limits === undefined || (await this.#store(definition, limits)))
-        return { name, definition, weights }
+        return {
+          name,
+          definition,
+          weights,
+          isOutdated: definition.version < (stored?.version ?? 0),
+        }
       await sleep(cluster.ports.clock, rereadMs, deadline.signal)
       checkDeadline(cluster.ports.clock, deadline, { what: `declaring queue ${name}` })
     }

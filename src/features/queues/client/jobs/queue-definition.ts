@@ -7,6 +7,8 @@ import { checkIsObject, checkNames } from '../../../../client/option-checks.ts'
 import { configsOf, type QueueLimitChanges } from '../admin/queue-limit-configs.ts'
 import { checkPriorities } from '../worker/priorities.ts'
 import { checkQueueRun, type QueueRunOptions } from '../worker/queue-options.ts'
+import { definitionLengthMax, definitionVersionOf } from '../../core/settings/queue-settings.ts'
+import { type DeclaredTimings, declaredTimingsOf } from './declared-schedules.ts'
 import { type JobQueueOptions } from './job-queue-types.ts'
 
 const sharedNames = [
@@ -31,6 +33,7 @@ export interface QueueDefinition extends Pick<
   readonly version: number
   readonly orderBy?: true | undefined
   readonly keyBy?: true | undefined
+  readonly schedules?: DeclaredTimings | undefined
 }
 
 /** Leaves space for the longest derived name, `NAME.priority.LEVEL.NAME.retry`. */
@@ -65,7 +68,7 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
   checkNames(
     'client.jobs',
     options,
-    [...sharedNames, 'version', 'schema', 'partitions', 'adopt', ...callOptionNames],
+    [...sharedNames, 'version', 'schedules', 'schema', 'partitions', 'adopt', ...callOptionNames],
     hints,
   )
   const {
@@ -90,9 +93,13 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
   checkNames('retry', retry ?? {}, [...retryNames, 'waitMsMax'])
   const problem = durationProblem('deduplicationWindowMs', deduplicationWindowMs, 1)
   if (problem !== undefined) rejectOption(problem)
-  if (version === undefined && sharedNames.every((name) => options[name] === undefined))
+  const schedules = declaredTimingsOf(options)
+  if (
+    (version ?? schedules) === undefined &&
+    sharedNames.every((name) => options[name] === undefined)
+  )
     return undefined
-  return {
+  const definition: QueueDefinition = {
     version: version ?? 1,
     orderBy: orderBy && true,
     keyBy: options.keyBy && true,
@@ -105,7 +112,13 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
     results: results === false ? undefined : results,
     deduplicationWindowMs,
     ttlMs,
+    schedules,
   }
+  if (definitionVersionOf(canonicalText(definition)) === undefined)
+    rejectOption(
+      `the options of a queue may have ${definitionLengthMax} characters of JSON: declare fewer schedules, and set the others with schedule(name, …)`,
+    )
+  return definition
 }
 
 function checkKeys<T>({ orderBy, keyBy, keyConcurrency, keyRateLimit }: JobQueueOptions<T>): void {

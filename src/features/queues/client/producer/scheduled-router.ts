@@ -19,6 +19,7 @@ import {
 import { utf8 } from '../../../../base/bytes.ts'
 import { type TopicQueues } from '../../../../client/core/accumulator.ts'
 import { partitionOfKey } from '../../../../client/core/murmur2.ts'
+import { aliasTargetOf } from '../../core/schedule/aliases.ts'
 import { partitionOfName } from '../../core/schedule/scheduled-partition.ts'
 import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
@@ -62,7 +63,8 @@ export function dueOf(record: JobRecord<unknown, unknown>): Due {
 }
 
 /** Without a window, an ID applies only while its record is pending. */
-function missingWindowProblem(record: ProducerRecord<unknown, unknown>): string | undefined {
+function missingWindowProblem(record: JobRecord<unknown, unknown>): string | undefined {
+  if (record[jobScope] === 'alias') return undefined
   const { deduplicationWindowMs, ifPending, delayMs, deliverAtMs } = record
   if ((deduplicationWindowMs ?? deliverAtMs ?? delayMs) !== undefined) return undefined
   return ifPending === 'replace'
@@ -90,6 +92,14 @@ function dueTimeOf(record: ProducerRecord<unknown, unknown>): Due {
   if (Number.isSafeInteger(ms) && ms >= epochMsMin) return { kind: 'at', ms, keepsTimestamp }
   const message = `deliverAtMs must be a time in milliseconds since 1970, such as date.getTime(), not ${shown}: for a relative delay, use delayMs`
   throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+/** The alias of a scheduled job goes to that job's partition of `__scheduled`. */
+function partitionOfAliased(
+  { scope }: Deduplication,
+  value: Uint8Array | undefined,
+): number | undefined {
+  return scope === 'alias' ? aliasTargetOf(value)?.scheduledPartition : undefined
 }
 
 export function newScheduler(cluster: ClusterView, deps: SchedulerDeps): Scheduler {
@@ -151,11 +161,12 @@ class ScheduledRouter {
         due.deduplication === undefined
           ? (partitionOfKey(utf8(topic), scheduledPartitionCount) + partition) %
             scheduledPartitionCount
-          : partitionOfName(
+          : (partitionOfAliased(due.deduplication, value) ??
+            partitionOfName(
               due.deduplication.scope === undefined ? topic : queueOf(topic),
               due.deduplication.id,
               scheduledPartitionCount,
-            ),
+            )),
       input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
       delivery: isAwaited(record.delivery)
         ? this.#withScheduleId(record.delivery, { topic, partition }, due)

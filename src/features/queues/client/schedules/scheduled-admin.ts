@@ -18,6 +18,7 @@ import {
   type ScheduledOutcome,
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
+import { aliasNameOf } from '../../core/schedule/aliases.ts'
 import { partitionOfName } from '../../core/schedule/scheduled-partition.ts'
 import { throwItemError } from '../../../../client/cluster/lost-response.ts'
 import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
@@ -263,6 +264,26 @@ export class ScheduledClient {
     const request = { topic, ids: [], deduplicationId, waitMsMax: 0 }
     const call = { scheduledPartition, request, deadline: this.deadline(options) }
     return (await this.request('describe-scheduled', call)).response.outcomes[0]
+  }
+
+  /** Returns the `scheduleId` that leads to the job with this `uniqueId`, or with this ID from an outbox. */
+  async findJob(
+    queue: string,
+    job: string | { readonly uniqueId: string },
+    options: CallOptions,
+  ): Promise<string | undefined> {
+    const count = await this.partitionCount(options)
+    const deduplicationId = typeof job === 'string' ? aliasNameOf(job) : job.uniqueId
+    const request = { topic: queue, ids: [], deduplicationId, waitMsMax: 0 }
+    const deadline = this.deadline(options)
+    // The alias of a scheduled job is in that job's partition, which may be any.
+    for (let step = 0; step < (typeof job === 'string' ? count : Math.min(1, count)); step++) {
+      const scheduledPartition = (partitionOfName(queue, deduplicationId, count) + step) % count
+      const call = { scheduledPartition, request, deadline }
+      const [found] = (await this.request('describe-scheduled', call)).response.outcomes
+      if (found?.originalId !== undefined) return scheduleIdOf(scheduledPartition, found.originalId)
+    }
+    return undefined
   }
 
   /**

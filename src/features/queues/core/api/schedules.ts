@@ -33,6 +33,11 @@ import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts
 /** The headers that a schedule adds to each record: its name, and the occurrence's time in ms since the Unix epoch. */
 export const occurrenceHeaderNames = { name: 'sluice-schedule', time: 'sluice-schedule-time' }
 
+/** The header of a schedule that `client.jobs` declares, with the `version` of those options. */
+export const declaredVersionHeaderName = 'sluice-schedule-version'
+/** Is in the rejection of a declared schedule whose version is no longer the newest. Clients match it. */
+export const outdatedMarker = 'was declared by version'
+
 /** Maximum schedules in one partition of `__scheduled`, of which one principal gets half. One response lists them all. */
 export const scheduleSlotCount = 5000
 /** Stands for a schema that a dry run has not registered. It is accepted only with `validateOnly`. */

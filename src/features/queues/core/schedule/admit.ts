@@ -36,6 +36,7 @@ import {
 } from '../../../../protocol/core/api/request-limits.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { entryKey, type ClockStamp } from './records.ts'
+import { requireLevel, safeDefaultsLevel } from '../../../../cluster/metadata/core/features.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 
 const dayMs = 86_400_000
@@ -151,7 +152,11 @@ function entryOf(record: RecordView, admission: Admission): Outcome<Entry> {
 /** Such a timer would end early once an earlier outage is added to the elapsed time. */
 function startsTimer({ kind, ms, deduplication }: ScheduleSpec): boolean {
   if (kind === 'delay' && ms > 0) return true
-  return deduplication !== undefined && deduplication.scope !== 'unique'
+  return (
+    deduplication !== undefined &&
+    deduplication.scope !== 'unique' &&
+    deduplication.scope !== 'alias'
+  )
 }
 
 /** The index may lag the log here, so a later round compares the deduplication ID with those of the pending entries. */
@@ -165,7 +170,13 @@ function withDeduplication(
   const { id: name, ifPending, windowMs = 0, debounceMsMax = 0, scope } = deduplication
   const problem = deduplicationProblem(deduplication)
   if (problem !== undefined) return reject('INVALID_RECORD', problem)
-  const value: Entry = { ...entry, kind: 'incoming', name, incoming: { kind, ifPending } }
+  const isAlias = scope === 'alias'
+  const rejection = isAlias
+    ? requireLevel(validator.image, safeDefaultsLevel, 'A job from an outbox')
+    : undefined
+  if (rejection !== undefined) return rejection
+  const incoming = { kind, ifPending, ...(isAlias && { isAlias }) }
+  const value: Entry = { ...entry, kind: 'incoming', name, incoming }
   if (windowMs + debounceMsMax === 0 && scope === undefined) return { ok: true, value }
   const option = windowMs > 0 ? 'deduplicationWindowMs' : 'debounceMsMax'
   if (windowMs > validator.delayMsMax()) {

@@ -13,6 +13,7 @@ import {
   jobIdIn,
   withDeadOffset,
 } from '../../../../protocol/core/record/job-id-header.ts'
+import { aliasedEntryOf, resolveAlias } from './aliases.ts'
 import { type Entry, scopeOf } from './entry.ts'
 import { windowEndOf } from './receipts.ts'
 import { deduplicationKey, type ClockStamp } from './records.ts'
@@ -47,7 +48,11 @@ export function resolveIncoming(
 ): void {
   const { id, entry } = stored
   const name = present(entry.name, 'the deduplication ID of an incoming entry')
-  const { kind, ifPending } = present(entry.incoming, 'the options of an incoming entry')
+  const { kind, ifPending, isAlias } = present(entry.incoming, 'the options of an incoming entry')
+  if (isAlias === true) {
+    resolveAlias(round, stored, name)
+    return
+  }
   const key = deduplicationKey(scopeOf(entry), name)
   const holder = round.named(key, name)
   const isPending =
@@ -104,11 +109,13 @@ function admitUnique(round: Round, stored: StoredEntry, pending: Entry, key: Uin
 /** Any sender can write the header with the job's ID, so the receipt must have the same topic and `uniqueId`. */
 function receiptOfJob(
   round: Round,
-  { headers, topic, name }: Entry,
+  retry: Entry,
 ): (StoredEntry & { readonly deliveredAt: number }) | undefined {
-  const digits = /^\d+-(\d+)$/.exec(jobIdIn(headers) ?? '')?.[1]
-  if (digits === undefined) return undefined
-  const id = offset(Number(digits))
+  const { headers, topic, name } = retry
+  const jobId = jobIdIn(headers) ?? ''
+  const digits = /^\d+-(\d+)$/.exec(jobId)?.[1]
+  const id = digits === undefined ? aliasedEntryOf(round, retry, jobId) : offset(Number(digits))
+  if (id === undefined) return undefined
   const entry = round.hasChanged(id) ? undefined : round.read(id)
   if (entry?.receipt?.outcome !== 'delivered' || entry.topic !== topic || entry.name !== name)
     return undefined

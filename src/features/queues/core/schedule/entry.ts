@@ -89,6 +89,8 @@ export type Receipt =
 interface Incoming {
   readonly kind: 'at' | 'delay'
   readonly ifPending: 'keep' | 'replace'
+  /** It becomes a receipt without being delivered (`aliases.ts`). */
+  readonly isAlias?: true
 }
 
 /** The fields of an entry that the index needs. They hold no reference to the entry's buffer. */
@@ -202,8 +204,10 @@ function writeExtension(
   writer: ByteWriter,
   { incoming, repeat, receipt, deduplication }: Entry,
 ): void {
-  if (incoming !== undefined)
-    writer.uint8((incoming.kind === 'delay' ? 1 : 0) | (incoming.ifPending === 'replace' ? 2 : 0))
+  if (incoming !== undefined) {
+    const { kind, ifPending, isAlias = false } = incoming
+    writer.uint8((kind === 'delay' ? 1 : 0) | (ifPending === 'replace' ? 2 : 0) | (isAlias ? 4 : 0))
+  }
   if (receipt !== undefined) writeReceipt(writer, receipt)
   if (repeat !== undefined) writeRepeat(writer, repeat)
   if (deduplication === undefined) return
@@ -239,7 +243,8 @@ function readExtension(
   if (kind === 'repeat') return { repeat: readRepeat(reader) }
   const flags = reader.uint8()
   const ifPending = (flags & 2) === 0 ? 'keep' : 'replace'
-  return { incoming: { kind: (flags & 1) === 0 ? 'at' : 'delay', ifPending } }
+  const alias = (flags & 4) !== 0 && ({ isAlias: true } as const)
+  return { incoming: { kind: (flags & 1) === 0 ? 'at' : 'delay', ifPending, ...alias } }
 }
 
 /** Throws `MalformedBytesError`. */

@@ -3,6 +3,7 @@
  * that is renewed until the job has finished.
  */
 import { type Offset } from '../../../../base/id.ts'
+import { isAliasName } from './aliases.ts'
 import { type Entry, type Receipt, type Target } from './entry.ts'
 import { laterReplacement, topicRetentionMsOf } from './receipts.ts'
 import { type Round, type StoredEntry } from './round.ts'
@@ -51,6 +52,9 @@ function stillNeeded(
     const replacedBy = laterReplacement(receipt.replacedBy, (id) => round.read(id))
     return isUnfinished(round.read(replacedBy)) ? { ...receipt, replacedBy } : undefined
   }
+  // The receipt of a long delay is written much later than its alias.
+  if (receipt?.outcome === 'duplicate' && isAliasName(entry.name))
+    return round.read(receipt.originalId) && receipt
   return isUnfinished(receipt?.outcome === 'duplicate' ? round.read(receipt.originalId) : entry)
     ? receipt
     : undefined

@@ -12,7 +12,11 @@ import { topicResource } from '../../../../config/effective-config.ts'
 import { originsKey, parseOrigins, partitionOrigins } from '../../../../config/record-origins.ts'
 import { receiptKey } from '../settings/schedule-settings.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
-import { hasJobIdPlaceholder } from '../../../../protocol/core/record/job-id-header.ts'
+import {
+  hasJobIdPlaceholder,
+  isOutboxId,
+  jobIdIn,
+} from '../../../../protocol/core/record/job-id-header.ts'
 import { retryHeaderName } from '../../../../protocol/core/record/retry-headers.ts'
 import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
@@ -46,7 +50,9 @@ export function topicRetentionMsOf(
   const hasRoom = receiptCount + 1 <= defaultShare * validator.pendingCountMax()
   // Such a job has no other ID. A receipt has no headers, but keeps the scope.
   const isOfJobQueue =
-    hasJobIdPlaceholder(entry.headers) || entry.deduplication?.queue !== undefined
+    hasJobIdPlaceholder(entry.headers) ||
+    entry.deduplication?.queue !== undefined ||
+    isOutboxId(jobIdIn(entry.headers))
   if (ms <= 0 && isOfJobQueue)
     return hasRoom && entry.kind !== 'incoming' ? jobQueueRetentionMs : retentionMs
   if (ms === 0 || (ms < 0 && !image.topicIds.has(shareStateTopic))) return 0

@@ -109,7 +109,7 @@ export function keepsKeyOrder({ keyConcurrency, keyOrdered }: QueueLimits): bool
 
 export const queueDefinitionKey = 'sluice.share.definition'
 
-const lengthMax = 4096
+export const definitionLengthMax = 4096
 
 export const queueDefinitionSettings = {
   [queueDefinitionKey]: text(
@@ -117,7 +117,7 @@ export const queueDefinitionSettings = {
     '',
     'The options with which client.jobs declared this queue, as JSON. A change needs a higher version.',
     {
-      expected: `a JSON object with an integer version, of at most ${lengthMax} characters`,
+      expected: `a JSON object with an integer version, of at most ${definitionLengthMax} characters`,
       isValid: (value) => value === '' || definitionVersionOf(value) !== undefined,
     },
   ),
@@ -146,11 +146,11 @@ export function queueLimitsOf(configs: Readonly<Record<string, string | undefine
 }
 
 /**
- * Returns undefined unless `value` is a definition that `client.jobs` has stored. Brokers read only its version: the
+ * Returns undefined unless `value` is a definition that `client.jobs` has stored. The
  * controller accepts another definition only with a higher one, so concurrent deployments cannot both win.
  */
 export function definitionVersionOf(value: string): number | undefined {
-  if (value.length > lengthMax) return undefined
+  if (value.length > definitionLengthMax) return undefined
   try {
     const { version } = JSON.parse(value) as { readonly version?: unknown } // decoder: checked below
     return typeof version === 'number' && Number.isSafeInteger(version) ? version : undefined

@@ -26,13 +26,17 @@ const jobState = enumOf([
 const group = described('The share group. Each group has its own state for every job.', text)
 
 const jobFields = { group, id: described('The ID that add or send returned.', text) }
-export const jobSelector = object(jobFields)
+const unique = described(
+  'The ID is the uniqueId with which the job was added. Default: false.',
+  flag,
+)
+export const jobSelector = object(jobFields, { unique })
 
 export const allGroups = described(
   'Retries even if groups that did not fail receive the records again. Default: false.',
   flag,
 )
-export const jobRetry = object(jobFields, { allGroups })
+export const jobRetry = object(jobFields, { unique, allGroups })
 
 export const jobsQuery = object(
   { group, state: jobState },

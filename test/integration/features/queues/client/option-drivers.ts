@@ -1,15 +1,21 @@
 /** The two APIs on which the model test runs the same operations. A job's value is its number. */
-import { type JobQueue, type Transaction } from '../../../../../src/app/sdk/index.ts'
+import {
+  type JobQueue,
+  type JobSelector,
+  type Transaction,
+} from '../../../../../src/app/sdk/index.ts'
 import { warningsTo } from '../../../client/start-cluster.ts'
 import { group, jobs } from './jobs.ts'
 import {
   attemptCount,
+  declaredBy,
   type History,
   limits,
   type ModelJob,
   type OptionName,
   priorities,
 } from './option-model.ts'
+import { outboxOf } from './outbox.ts'
 import { high, once, type QueueFixture } from './queue-fixture.ts'
 
 export interface QueueDriver extends Pick<
@@ -23,7 +29,9 @@ export interface QueueDriver extends Pick<
   readonly work: (
     handle: (job: { value: unknown; timestampMs: number }) => Promise<number>,
   ) => unknown
-  readonly get: (id: string) => Promise<ModelJob['info']>
+  /** Starts this version of the application, and returns the names of the schedules. */
+  readonly deploy?: (version: number) => Promise<readonly string[]>
+  readonly get: (id: JobSelector) => Promise<ModelJob['info']>
   /** Purges at least this level, and returns all that it has. */
   readonly purge: (level: ModelJob['level']) => Promise<readonly string[]>
 }
@@ -85,15 +93,37 @@ async function jobQueueDriver(on: QueueFixture, has: Has, history: History): Pro
     retry,
   }
   const queue = await on.client.jobs<number>('jobs', options)
+  const addFromOutbox = await outboxOf(on.client, queue, options)
+  // No occurrence is within a run.
+  const yearly = { everyMs: 366 * 86_400_000, value: -1 }
+  if (has('schedules')) await queue.schedule('by hand', yearly)
   return {
+    deploy: async (version) => {
+      const schedules = Object.fromEntries(declaredBy(version).map((name) => [name, yearly]))
+      await on.client.jobs<number>('jobs', { ...options, version, schedules })
+      await on.cluster.advance(2000)
+      return (await queue.schedules()).map(({ name }) => name)
+    },
     add: async (batch, transaction) =>
-      queue.addMany(
-        batch.map(({ number }) => number),
-        (number) => {
-          const { level, uniqueId, deduplicationId, delayMs, ttlMs } = history.jobs[number] ?? {}
-          return { priority: level, uniqueId, deduplicationId, delayMs, ttlMs, transaction }
-        },
-      ),
+      transaction !== undefined && has('outbox')
+        ? Promise.all(
+            batch.map(async ({ number, level, deduplicationId, delayMs, ttlMs }) =>
+              addFromOutbox(transaction, number, {
+                priority: level,
+                deduplicationId,
+                delayMs,
+                ttlMs,
+              }),
+            ),
+          )
+        : queue.addMany(
+            batch.map(({ number }) => number),
+            (number) => {
+              const { level, uniqueId, deduplicationId, delayMs, ttlMs } =
+                history.jobs[number] ?? {}
+              return { priority: level, uniqueId, deduplicationId, delayMs, ttlMs, transaction }
+            },
+          ),
     work: async (handle) => {
       const client = on.cluster.client({ logger: warningsTo(() => undefined) })
       return (await client.jobs('jobs', options)).work(handle, {

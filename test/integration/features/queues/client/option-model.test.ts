@@ -40,6 +40,7 @@ const operations = [
   'pause',
   'addPartition',
   'failOver',
+  'deploy',
 ] as const
 
 function pick<T>(random: Random, items: readonly T[]): T {
@@ -106,6 +107,7 @@ class Run {
     await this.#write([job])
     if (job.exclusion === 'duplicate') expect(holders).toEqual([job.id])
     else job.acceptedAtMs = [this.#nowMs()]
+    expect(await this.#queue.get({ uniqueId: job.uniqueId ?? '' })).toMatchObject({ id: job.id })
   }
 
   async #rivalsOf(job: ModelJob): Promise<readonly string[]> {
@@ -146,7 +148,8 @@ class Run {
     const duplicates = batch
       .filter((job) => job.deduplicationId !== undefined)
       .map((job) => this.#add({ ...job, exclusion: 'duplicate' }))
-    if (!draws('transactions', 0.5)) return this.#write([...batch, ...duplicates])
+    if (!draws('transactions', 0.5) && !draws('outbox', 0.5))
+      return this.#write([...batch, ...duplicates])
     const abort = random.chance(0.3) ? new Error('abort') : undefined
     await this.#transactional
       .transaction(async (tx) => {
@@ -160,6 +163,9 @@ class Run {
         for (const job of batch) job.exclusion = 'aborted'
       })
     if (batch[0]?.exclusion === 'aborted') return
+    // The ID from an outbox finds its job shortly after the commit.
+    for (const { id = '' } of this.#has('outbox') ? batch : [])
+      await on.cluster.waitUntil(async () => (await this.#queue.get(id)) !== undefined)
     for (const job of batch.filter(
       (one) => one.deduplicationId !== undefined && one.delayMs === undefined,
     )) {
@@ -174,7 +180,10 @@ class Run {
   async cancel(): Promise<void> {
     const { job } = (await this.#find(unfinished)) ?? {}
     if (job?.id === undefined) return
-    const { isCancelled, state } = await this.#queue.cancel(job.id)
+    const { uniqueId } = job
+    const { isCancelled, state } = await this.#queue.cancel(
+      uniqueId === undefined ? job.id : { uniqueId },
+    )
     if (!isCancelled) return
     job.wasScheduled = state === 'scheduled'
     job.cancelledAtMs = this.#nowMs() + (state === 'running' ? prefetchMs : 0)
@@ -251,6 +260,13 @@ class Run {
       )
         throw cause
     }
+  }
+
+  /** Starts any version, as a rolling deployment or a rollback does. */
+  async deploy(): Promise<void> {
+    if (!this.#has('schedules')) return
+    const version = 1 + this.#random.below(8)
+    this.history.deployments.push({ version, listed: (await this.#queue.deploy?.(version)) ?? [] })
   }
 
   async failOver(): Promise<void> {
@@ -382,7 +398,7 @@ const cases = Array.from({ length: lastSeed - firstSeed + 1 }, (_, index) => {
   const random = seededRandom(seed)
   const api = seed % 8 < 4 ? 'client.queue' : 'client.jobs'
   const options = optionNames
-    .filter((name) => name !== 'uniqueId' || api === 'client.jobs')
+    .filter((name) => !['uniqueId', 'outbox', 'schedules'].includes(name) || api === 'client.jobs')
     .filter(() => seed % 4 === 0 || random.chance(0.5))
   return [seed, `${api} with ${options.join(', ')}`, { api, options, random }] as const
 })
@@ -395,7 +411,13 @@ test.each(sample(cases))(
       'scheduled.topic.num.partitions': 3,
     }
     await using on = await startQueue({ brokers: 3, partitions: 3, seed, settings })
-    const history: History = { jobs: [], attempts: [], pauses: [], deadLetters: [] }
+    const history: History = {
+      jobs: [],
+      attempts: [],
+      pauses: [],
+      deadLetters: [],
+      deployments: [],
+    }
     const queue = await drivers[api](on, (option) => options.includes(option), history)
     const run = new Run(on, options, random, { queue, history })
     const steps: string[] = []

@@ -21,6 +21,8 @@ export const optionNames = [
   'results',
   'transactions',
   'uniqueId',
+  'outbox',
+  'schedules',
 ] as const
 export type OptionName = (typeof optionNames)[number]
 
@@ -73,6 +75,13 @@ export interface History {
   readonly attempts: Attempt[]
   readonly pauses: { readonly fromMs: number; toMs: number }[]
   deadLetters: readonly number[]
+  /** Each start of a version of the application, and the queue's schedules after it. */
+  readonly deployments: { readonly version: number; readonly listed: readonly string[] }[]
+}
+
+/** The names of the schedules that a version declares, in order. Version 1 has none. */
+export function declaredBy(version: number): readonly string[] {
+  return ['x', 'y', 'z'].filter((_, bit) => ((version - 1) >> bit) % 2 === 1)
 }
 
 function peakOf(attempts: readonly Attempt[], endOf = (one: Attempt) => one.endMs): number {
@@ -158,6 +167,18 @@ export const promises: Readonly<Record<OptionName, (history: History) => void>> 
     for (const { job, succeeds } of attempts)
       if (succeeds && (job.cancelledAtMs ?? job.purgedAtMs) === undefined)
         expect(job.info?.result, 'the result').toBe(job.number)
+  },
+  outbox: (history) => {
+    expectNone(history, 'no aborted job runs', ({ job }) => job.exclusion === 'aborted')
+  },
+  schedules: ({ deployments }) => {
+    for (const [index, { listed }] of deployments.entries()) {
+      const newest = Math.max(...deployments.slice(0, index + 1).map(({ version }) => version))
+      expect(listed, `the schedules of version ${newest}`).toEqual([
+        'by hand',
+        ...declaredBy(newest),
+      ])
+    }
   },
   transactions: (history) => {
     expectNone(history, 'no aborted job runs', ({ job }) => job.exclusion === 'aborted')

@@ -20,11 +20,14 @@ import {
   existingTopic,
   requestAnyBroker,
 } from '../../../../../client/cluster/request-any-broker.ts'
+import { JobFinder } from '../jobs/job-finder.ts'
+import { ScheduledClient } from '../../schedules/scheduled-admin.ts'
 import { SluiceError } from '../../../../../client/errors.ts'
 import { retryJobs } from '../discard-jobs.ts'
 import { JobLookups } from '../jobs/job-lookups.ts'
 import { readConfigs } from '../queue-limit-configs.ts'
 import {
+  isOutboxId,
   jobIdIn,
   uniqueIdIn,
   withDeadOffset,
@@ -113,7 +116,7 @@ export async function requeue(
     if (
       uniqueId !== undefined &&
       written.isDuplicate === true &&
-      written.scheduleId !== jobIdIn(headers)
+      written.scheduleId !== (await scheduleIdOfJob(call, jobIdIn(headers)))
     )
       return false
     if (!isDead || written.offset < 0) return true
@@ -142,6 +145,16 @@ export async function requeue(
     return [...outcomes, { status: 'rejected', reason }]
   }
   return outcomes
+}
+
+/** The ID from an outbox is an alias of the job's `scheduleId`. */
+async function scheduleIdOfJob(
+  { cluster, topic, deadline }: RequeueCall,
+  jobId: string | undefined,
+): Promise<string | undefined> {
+  if (jobId === undefined || !isOutboxId(jobId)) return jobId
+  const finder = new JobFinder(cluster, new ScheduledClient(cluster, 0))
+  return finder.scheduleIdOf(jobId, { topic, deadline: deadline() })
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Implements the calls of `admin.queues` that find, list, cancel, retry and await individual jobs. */
 import { receiptKey } from '../../../core/settings/schedule-settings.ts'
+import { isOutboxId } from '../../../../../protocol/core/record/job-id-header.ts'
 import { sleep } from '../../../../../runtime/sleep.ts'
 import {
   checkDeadline,
@@ -15,7 +16,7 @@ import { type NamedTopic, nameOf } from '../../../../../client/topic-handle.ts'
 import { DeadJobs, type JobAdminDeps } from './dead-jobs.ts'
 import { discardJobs } from '../discard-jobs.ts'
 import {
-  checkJobId,
+  checkJobSelector,
   type DelayedJob,
   type FoundJob,
   JobFinder,
@@ -28,6 +29,7 @@ import {
   type JobInfo,
   type JobListOptions,
   type JobOptions,
+  type JobSelector,
   type JobState,
   type GetJobOptions,
   type JobCountOptions,
@@ -62,11 +64,14 @@ export class JobAdmin {
     this.#lister = new JobLister(deps, this.#finder, this.#dead)
   }
 
-  async get(topic: NamedTopic, id: string, options: GetJobOptions): Promise<JobInfo | undefined> {
-    const query = {
-      ...this.#queryOf('getJob', topic, id, options),
-      isWhole: options.wholeRecord === true,
-    }
+  async get(
+    topic: NamedTopic,
+    id: JobSelector,
+    options: GetJobOptions,
+  ): Promise<JobInfo | undefined> {
+    const selected = await this.#queryOf('getJob', topic, id, options)
+    if (selected === undefined) return undefined
+    const query = { ...selected, isWhole: options.wholeRecord === true }
     const job = await this.#finder.find(query)
     const info = await this.#withDeadLetter(job && (await this.#infoOf(job, query)), query)
     if (info === undefined) rejectIfEvicted(job, query)
@@ -83,9 +88,14 @@ export class JobAdmin {
     return this.#lister.count({ topic: nameOf(topic), group: options.group, deadline }, options)
   }
 
-  async cancel(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {
-    const query = this.#queryOf('cancelJob', topic, id, options)
+  async cancel(
+    topic: NamedTopic,
+    id: JobSelector,
+    options: CancelJobOptions,
+  ): Promise<CancelledJob> {
+    const query = await this.#queryOf('cancelJob', topic, id, options)
     const allowsNew = allowsNewGroup(options)
+    if (query === undefined) return { isCancelled: false, state: undefined }
     const sinceMs = this.#deps.cluster.ports.clock.nowMs()
     let job = await this.#finder.find(query)
     while (job?.type === 'delayed') {
@@ -94,7 +104,7 @@ export class JobAdmin {
       if (state === 'cancelled' || (await this.#cancelDelayed(job, query)))
         return { isCancelled: true, state: 'scheduled' }
       // The job is being delivered.
-      await this.#pause(sinceMs, query.deadline, `the cancellation of job ${id}`)
+      await this.#pause(sinceMs, query.deadline, `the cancellation of job ${query.id}`)
       job = await this.#finder.refresh(job, query)
     }
     const state = job && (await this.#infoOf(job, query))?.state
@@ -116,13 +126,14 @@ export class JobAdmin {
     return cancelled
   }
 
-  async retry(topic: NamedTopic, id: string, options: RetryJobOptions): Promise<RetriedJob> {
-    const query = this.#queryOf('retryJob', topic, id, options)
+  async retry(topic: NamedTopic, id: JobSelector, options: RetryJobOptions): Promise<RetriedJob> {
+    const query = await this.#queryOf('retryJob', topic, id, options)
+    if (query === undefined) return { isRetried: false, state: undefined }
     const job = await this.#finder.find(query)
     const state = job && (await this.#infoOf(job, query))?.state
     const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
     const dead =
-      state === undefined ? await this.#dead.find({ ...query, deadLetter }, id) : undefined
+      state === undefined ? await this.#dead.find({ ...query, deadLetter }, query.id) : undefined
     if (dead !== undefined)
       return { isRetried: await this.#dead.retry(dead, query, options.allGroups), state: 'dead' }
     if (job === undefined || (state !== 'scheduled' && state !== 'retrying' && state !== 'dead'))
@@ -138,14 +149,31 @@ export class JobAdmin {
     }
   }
 
-  async waitForResult(topic: NamedTopic, id: string, options: JobOptions): Promise<unknown> {
-    const first = this.#queryOf('waitForResult', topic, id, options)
+  async waitForResult(
+    topic: NamedTopic,
+    selector: JobSelector,
+    options: JobOptions,
+  ): Promise<unknown> {
+    const first = await this.#queryOf('waitForResult', topic, selector, options)
+    if (first === undefined)
+      throw new SluiceError(
+        'JOB_NOT_FOUND',
+        `${nameOf(topic)} has no job with ${JSON.stringify(selector)}`,
+      )
+    const { id } = first
     const { signal, timeoutMs } = options
     // A handler passes its signal, and must not fail because the job that it awaits is slow.
     const isOpenEnded = signal !== undefined && timeoutMs === undefined
     const query = isOpenEnded ? { ...first, deadline: { atMs: Infinity, signal } } : first
     const sinceMs = this.#deps.cluster.ports.clock.nowMs()
     let job = await this.#finder.find(first)
+    const mayArrive =
+      job === undefined && isOutboxId(id) && (await this.#dead.find(first, id)) === undefined
+    while (mayArrive && job === undefined) {
+      const what = `waiting for job ${id}, which is still in its outbox, was rolled back or has expired,`
+      await this.#pause(sinceMs, query.deadline, what)
+      job = await this.#finder.find(query)
+    }
     while (job !== undefined && isUnfinished(stateOf(job))) {
       const what = `waiting for job ${id}, which is ${stateOf(job)} in group ${query.group},`
       await this.#pause(sinceMs, query.deadline, what)
@@ -226,10 +254,18 @@ export class JobAdmin {
     return dead === undefined ? info : { ...(await this.#dead.infoOf(dead, query)), ...info }
   }
 
-  #queryOf(method: string, topic: NamedTopic, id: string, options: JobOptions): JobQuery {
+  /** Returns undefined if no job has the `uniqueId`. Otherwise the whole call is about the job that has it now. */
+  async #queryOf(
+    method: string,
+    topic: NamedTopic,
+    job: JobSelector,
+    options: JobOptions,
+  ): Promise<JobQuery | undefined> {
     const deadline = this.#deadlineOf(method, options, optionNames[method] ?? [])
-    checkJobId(id)
-    return { topic: nameOf(topic), group: options.group, id, deadline }
+    checkJobSelector(job)
+    const queue = { topic: nameOf(topic), group: options.group, deadline }
+    const id = typeof job === 'string' ? job : await this.#finder.scheduleIdOf(job, queue)
+    return id === undefined ? undefined : { ...queue, id }
   }
 
   #deadlineOf(method: string, options: JobOptions, names: readonly string[]): Deadline {

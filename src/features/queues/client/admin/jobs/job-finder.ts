@@ -1,13 +1,13 @@
 /**
  * Resolves a job ID to where the job is. An ID is either a position in a log, or the `scheduleId` of a delayed job,
- * which leads to a position once the job is delivered. The job may be in any priority level of its queue. An ID
+ * which leads to a position once the job is delivered. The ID from an outbox and a `uniqueId` lead to a `scheduleId`. The job may be in any priority level of its queue. An ID
  * follows its job to the record that has replaced it, or in which it is retried after it was dead.
  */
 import { isAuthorizationError } from '../../../../../client/cluster/permissions.ts'
 import { offset, partitionIndex, type TopicId } from '../../../../../base/id.ts'
 import { RecentMap } from '../../../../../base/recent-map.ts'
 import { type JobDescription, successorsMax } from '../../../core/api/jobs.ts'
-import { type ScheduledOutcome, scheduleIdOf } from '../../../core/api/scheduled.ts'
+import { nameProblem, type ScheduledOutcome, scheduleIdOf } from '../../../core/api/scheduled.ts'
 import { type JobPosition } from '../../../core/coordinator/job-records.ts'
 import {
   priorityParentOf,
@@ -22,9 +22,11 @@ import { existingTopic } from '../../../../../client/cluster/request-any-broker.
 import { SluiceError } from '../../../../../client/errors.ts'
 import { topicsById } from '../../../../../client/group/topics-by-id.ts'
 import { type CallOptions } from '../../../../../client/records.ts'
+import { checkFields } from '../../../../../client/option-checks.ts'
+import { type JobSelector } from './job-types.ts'
 import { JobLookups } from './job-lookups.ts'
 import { type ScheduledClient, type DeduplicatedRecord } from '../../schedules/scheduled-admin.ts'
-import { isJobId } from '../../../../../protocol/core/record/job-id-header.ts'
+import { isJobId, isOutboxId } from '../../../../../protocol/core/record/job-id-header.ts'
 
 export interface JobQuery {
   readonly topic: string
@@ -57,12 +59,18 @@ export type FoundJob = LoggedJob | DelayedJob
 
 const knownTopicCountMax = 1000
 
-/** Throws `INVALID_ARGUMENT` unless `id` has the form of a job ID. */
-export function checkJobId(id: unknown): void {
+/** Throws `INVALID_ARGUMENT` unless `id` has the form of a job ID, or selects a `uniqueId`. */
+export function checkJobSelector(id: unknown): void {
   if (typeof id === 'string' && isJobId(id)) return
+  if (typeof id === 'object' && id !== null && 'uniqueId' in id) {
+    checkFields('the selector of a job', id, ['uniqueId'])
+    const problem = nameProblem('uniqueId', id.uniqueId)
+    if (problem === undefined) return
+    throw new SluiceError('INVALID_ARGUMENT', problem)
+  }
   const shown =
     typeof id === 'string' ? JSON.stringify(id.slice(0, 100)) : `a value of type ${typeof id}`
-  const message = `${shown} is not a job ID: use the id of the result of add or send, or record.id in a handler`
+  const message = `${shown} is not a job ID: use the id of the result of add or send, record.id in a handler, or { uniqueId }`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
@@ -83,6 +91,10 @@ export class JobFinder {
 
   /** Returns undefined if the ID is not of this queue. Rejects if the queue's topic does not exist. */
   async find(query: JobQuery): Promise<FoundJob | undefined> {
+    if (isOutboxId(query.id)) {
+      const id = await this.scheduleIdOf(query.id, query)
+      return id === undefined ? undefined : this.find({ ...query, id })
+    }
     const parsed = parseRecordId(query.id)
     const key = `${parsed?.originId} ${query.topic}`
     const known = parsed && this.#known.get(key)
@@ -96,6 +108,16 @@ export class JobFinder {
       return found
     }
     return undefined
+  }
+
+  /** Resolves a name that a leader of `__scheduled` holds. Rejects if the queue's topic does not exist. */
+  async scheduleIdOf(
+    job: JobSelector,
+    { topic, deadline }: Pick<JobQuery, 'topic' | 'deadline'>,
+  ): Promise<string | undefined> {
+    const id = await this.#scheduled.findJob(queueOf(topic), job, this.callOf(deadline))
+    if (id === undefined) await this.idOf(topic, deadline)
+    return id
   }
 
   /** Returns the current state of a job that was found before. */

@@ -2,6 +2,9 @@
 import { type CallOptions } from '../../../../../client/records.ts'
 import { type NamedTopic } from '../../../../../client/topic-handle.ts'
 
+/** A job's ID, or the `uniqueId` with which it was added. That selects the latest job that has taken it. */
+export type JobSelector = string | { readonly uniqueId: string }
+
 /** The states of a job, in the order of its life cycle. */
 export const jobStates = [
   'scheduled',

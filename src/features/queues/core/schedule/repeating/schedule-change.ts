@@ -31,6 +31,7 @@ import {
 import { encodeEntry, type Entry, type Sender } from '../entry.ts'
 import { hasShare } from '../../../../../base/fair-share.ts'
 import { scheduleKey } from '../records.ts'
+import { rejectOutdated } from './declared-schedules.ts'
 import { isEnded, type Repeat, type Timing } from './repeat.ts'
 import {
   occurrenceOf,
@@ -195,6 +196,8 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
     value: definition.value,
     headers: headersOf(definition),
   }
+  const outdated = rejectOutdated(round.validator.image, entry, before)
+  if (outdated !== undefined) return outdated
   const value = withRepeat(
     entry,
     keepsNext(old, repeat) ? repeat : { ...repeat, nextAtMs: next.value },

@@ -6,6 +6,7 @@ import { present } from '../../../../../base/assert.ts'
 import { recordBytesMax } from '../../../../../protocol/core/record/batch-writer.ts'
 import { schemaHeaderBytes } from '../../../../../protocol/core/record/schema-id.ts'
 import { type Entry } from '../entry.ts'
+import { declaredVersionIn } from './declared-schedules.ts'
 import { occurrenceHeaders } from './occurrence-headers.ts'
 
 export interface ScheduleSummary {
@@ -14,6 +15,8 @@ export interface ScheduleSummary {
   /** The size of the record of an occurrence. */
   readonly recordBytes: number
   readonly valueBytes: number
+  /** Set for a schedule that `client.jobs` declares. */
+  readonly declaredVersion: number | undefined
 }
 
 /** The result holds no reference to the buffer of `schedule`. */
@@ -26,5 +29,6 @@ export function summaryOf(schedule: Entry): ScheduleSummary {
     entry: { ...schedule, key: start(key), value: start(value), headers: [] },
     recordBytes: recordBytesMax(key, value, occurrenceHeaders(schedule, nextAtMs ?? lastAtMs)),
     valueBytes: value?.length ?? 0,
+    declaredVersion: declaredVersionIn(schedule),
   }
 }

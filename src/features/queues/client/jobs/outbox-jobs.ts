@@ -1,0 +1,118 @@
+/**
+ * Adds a job in two steps that an outbox separates. The application validates and encodes it without a cluster. The
+ * process that reads the outbox then writes it under the ID that the application was given (`core/schedule/aliases.ts`).
+ */
+import { textOf } from '../../../../base/bytes.ts'
+import { withJobIdHeader } from '../../../../protocol/core/record/job-id-header.ts'
+import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
+import { rejectOption } from '../../../../client/handler/options.ts'
+import { checkIsObject, checkNames } from '../../../../client/option-checks.ts'
+import { encodeRecord } from '../../../../client/producer/encode-record.ts'
+import { type Transaction } from '../../../../client/producer/transaction.ts'
+import { aliasNameOf } from '../../core/schedule/aliases.ts'
+import { type JobRecord, jobScope } from '../producer/scheduled-router.ts'
+import { addHints, JobCodec } from './job-codec.ts'
+import { type AddJobOptions, type JobQueueOptions } from './job-queue-types.ts'
+import { type DeclaredQueue } from './queue-declarer.ts'
+import { checkQueueName, definitionOf } from './queue-definition.ts'
+
+const optionNames = [
+  'priority',
+  'delayMs',
+  'deliverAtMs',
+  'ttlMs',
+  'uniqueId',
+  'deduplicationId',
+  'ifPending',
+  'debounceMsMax',
+] as const
+
+/** Options of a job in an outbox. A `delayMs` counts from the call, on the database's clock. */
+export type OutboxJobOptions = Pick<AddJobOptions, (typeof optionNames)[number]>
+
+/** A job as an outbox stores it, so its field names are a format. */
+export interface EncodedJob {
+  /** The value, as JSON. */
+  readonly json: string
+  readonly key?: string | undefined
+  /** The `version` of the process that added it. */
+  readonly version?: number | undefined
+  readonly options: OutboxJobOptions
+}
+
+/** A job that is read from an outbox. The times are on the outbox's clock, in ms since the Unix epoch. */
+interface StoredJob extends EncodedJob {
+  readonly id: string
+  readonly addedAtMs: number
+  readonly readAtMs: number
+}
+
+const hints = {
+  ...addHints,
+  transaction: 'the job is part of the transaction in which its SQL runs',
+  signal: 'cancel the SQL statement instead',
+  timeoutMs: 'set statement_timeout instead',
+}
+
+/** Returns the function that encodes the jobs of a queue. Both throw `SluiceError`, and neither needs a cluster. */
+export function jobEncoder<T>(
+  name: string,
+  queueOptions: JobQueueOptions<T>,
+): (value: T, options: OutboxJobOptions) => EncodedJob {
+  checkQueueName(name)
+  const definition = definitionOf(queueOptions) ?? { version: 0 }
+  const codec = new JobCodec({ name, definition, weights: {} }, queueOptions)
+  return (value, options) => {
+    checkOptions(codec.queue, options)
+    const { key } = codec.recordOf(value, options)
+    const { value: bytes } = encodeRecord(codec.topicOf(options.priority), { key, value }, 0)
+    return { json: bytes ? textOf(bytes) : 'null', key, version: queueOptions.version, options }
+  }
+}
+
+/** Writes the jobs of an outbox to one queue, under the options that the cluster has for it. */
+export class OutboxJobWriter {
+  readonly #queue: DeclaredQueue
+
+  constructor(queue: DeclaredQueue) {
+    this.#queue = queue
+  }
+
+  /** Returns the function that writes a job and its alias. Throws `INVALID_ARGUMENT` if the queue does not take the job. */
+  prepare(job: StoredJob): (transaction: Transaction) => Promise<void> {
+    const { id, json, key, version, options, addedAtMs, readAtMs } = job
+    checkOptions(this.#queue, options)
+    const orderBy = key === undefined ? undefined : (): string => key
+    const codec = new JobCodec<string>(this.#queue, { orderBy, version })
+    const { name: topic } = codec.topicOf(options.priority)
+    const { delayMs, headers = [], ...fields } = codec.recordOf(json, options)
+    const deliverAtMs = delayMs === undefined ? fields.deliverAtMs : addedAtMs + delayMs
+    const dueAtMs = Math.ceil(Math.max(addedAtMs, deliverAtMs ?? 0))
+    const record = {
+      ...fields,
+      deliverAtMs,
+      headers: withJobIdHeader(headers as readonly RecordHeader[], id), // the codec writes a list
+      // A time to live includes the wait in the outbox.
+      ...(dueAtMs <= readAtMs && { timestampMs: dueAtMs }),
+    }
+    return async (transaction) => {
+      const { partition, offset, scheduleId } = await transaction.send(topic, record)
+      const alias: JobRecord<string, string> = {
+        partition,
+        value: scheduleId ?? String(offset),
+        deduplicationId: aliasNameOf(id),
+        [jobScope]: 'alias',
+      }
+      await transaction.send(topic, alias)
+    }
+  }
+}
+
+function checkOptions({ name, definition }: DeclaredQueue, options: OutboxJobOptions): void {
+  checkIsObject(options, "add(sql, value, { priority: 'high' })")
+  checkNames('add', options, optionNames, hints)
+  if (definition.orderBy === true && (options.uniqueId ?? options.deduplicationId) !== undefined)
+    rejectOption(
+      `queue ${name} has orderBy, which a transaction cannot combine with uniqueId or deduplicationId: add the job without that ID, and let a unique constraint of your table reject the duplicate`,
+    )
+}
