@@ -107,6 +107,9 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   // The size of one request, response, batch, value or pass. Nothing is held afterwards.
   sizes: [
     'features/postgres/core/sink-statements.ts#parametersMax',
+    'features/postgres/sdk/outbox/ledger.ts#replayRowsMax',
+    'features/postgres/sdk/outbox/outbox-source.ts#batchRowsMax',
+    'features/postgres/sdk/outbox/outbox.ts#statementRowsMax',
     'features/postgres/core/target-ddl.ts#columnCountMax',
     'features/postgres/core/values.ts#dimensionsMax',
     'features/postgres/sdk/source/toast-values.ts#gapMax',

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
 import {
   type ConnectorOptions,
   type ConnectorStatus,
+  type DatabaseOptions,
   type PostgresCopyOptions,
   type PostgresSinkOptions,
   type PostgresSourceOptions,
@@ -98,6 +99,12 @@ export class Pipeline {
   source(options: Partial<PostgresSourceOptions> = {}): Instance {
     return this.#start(async (common) =>
       runPostgresSource(this.client, { ...common, tables: ['t'], partitions: 3, ...options }),
+    )
+  }
+
+  outboxSource(options: Partial<DatabaseOptions> = {}): Instance {
+    return this.#start(async (common) =>
+      runPostgresSource(this.client, { ...common, outbox: true, ...options }),
     )
   }
 

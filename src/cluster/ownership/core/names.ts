@@ -179,6 +179,27 @@ export function connectorOfTopic(
   return kind !== undefined && isConnectorName(name) ? { name, kind } : undefined
 }
 
+/** The topic that lists the rows that a source has delivered from an outbox. */
+export function ledgerTopic(source: string): string {
+  return `${source}.postgres-outbox`
+}
+
+/** The last entries must outlast any outage of the source, so only size limits a ledger. It holds about 5 million rows. */
+export const ledgerTopicConfigs = {
+  'cleanup.policy': 'delete',
+  'retention.ms': '-1',
+  'retention.bytes': '268435456',
+  'segment.bytes': '33554432',
+} as const
+
+/** Whether a topic is the state topic or the ledger of a connector. */
+export function isConnectorsTopic(topic: string): boolean {
+  const [name = ''] = topic.split('.', 1)
+  return (
+    connectorOfTopic(topic) !== undefined || (isConnectorName(name) && topic === ledgerTopic(name))
+  )
+}
+
 /** Only the last record of each partition matters, so segments roll early for compaction. */
 export const connectorTopicConfigs = {
   'cleanup.policy': 'compact',

@@ -5,7 +5,7 @@
 import { unreachable } from '../../../base/assert.ts'
 import { isInternalTopic, schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type Evidence, prefixesOf, type TopicOwner, type TopicRole } from './evidence.ts'
-import { connectorOfTopic, streamsRoles } from './names.ts'
+import { isConnectorsTopic, streamsRoles } from './names.ts'
 import { queueOwners } from './queue-topics.ts'
 import { streamsOwners } from './streams-topics.ts'
 import { type RelatedTopic } from './topic-state.ts'
@@ -146,7 +146,7 @@ export class TopicOwnership {
 function clusterRoleOf(name: string, { auditTopic }: Evidence): TopicRole | undefined {
   if (isInternalTopic(name)) return 'internal'
   if (name === schemasTopic) return 'schemas'
-  if (connectorOfTopic(name) !== undefined) return 'connector'
+  if (isConnectorsTopic(name)) return 'connector'
   return name === auditTopic ? 'audit' : undefined
 }
 

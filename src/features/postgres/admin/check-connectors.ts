@@ -17,15 +17,17 @@ export async function checkConnectors(
   return (await readConnectors(client, timeoutMs).catch(() => [])).map(connectorFinding)
 }
 
-export function formatLag({ kind, lag }: ConnectorStatus): string {
+export function formatLag({ kind, lag, isOutbox }: ConnectorStatus): string {
   if (lag === null) return 'unknown'
+  if (isOutbox === true) return counted(lag, 'row')
   return kind === 'source' ? `${formatBytes(lag)} of WAL` : counted(lag, 'offset')
 }
 
 export function connectorFinding(status: ConnectorStatus): Finding {
   const { name, kind, state, error, lagMs, recordCount, rejectedCount } = status
   const subject = `${kind === 'source' ? 'Source' : 'Sink'} ${name}`
-  const wal = kind === 'source' ? ', and its slot retains WAL' : ''
+  const backlog = status.isOutbox === true ? 'its outbox is not delivered' : 'its slot retains WAL'
+  const wal = kind === 'source' ? `, and ${backlog}` : ''
   const restart = `Start it, or run: ${commandLine('connector remove', [name])} --database URL`
   const [first, ...others] = status.failedTables
   if (first !== undefined && (state === 'running' || state === 'snapshot')) {
@@ -55,6 +57,11 @@ export function connectorFinding(status: ConnectorStatus): Finding {
       )
     case 'running':
   }
+  if (status.isOutbox === true && rejectedCount > 0)
+    return bad(
+      check,
+      `${subject} is retrying ${counted(rejectedCount, 'row')} in sluice.outbox_failed. The first is ${error ?? ''}`,
+    )
   if (lagMs !== null && lagMs > lagMsMax)
     return bad(
       check,

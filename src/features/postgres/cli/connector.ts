@@ -9,7 +9,9 @@ import {
   type ConnectorOptions,
   type DatabaseOptions,
   type PostgresCopyOptions,
+  type PostgresOutboxOptions,
   type PostgresSinkOptions,
+  type PostgresSourceOptions,
 } from '../sdk/options.ts'
 import { readConnectors } from '../sdk/status.ts'
 import { confirm } from '../../../app/cli/confirm.ts'
@@ -24,7 +26,8 @@ interface DatabaseFlags {
 }
 
 interface SourceFlags extends DatabaseFlags {
-  readonly table: readonly string[]
+  readonly outbox?: boolean
+  readonly table?: readonly string[]
   readonly includeColumn?: readonly string[]
   readonly excludeColumn?: readonly string[]
   readonly where?: readonly string[]
@@ -51,6 +54,16 @@ interface ConfirmFlags {
   readonly yes?: boolean
 }
 
+const tableSourceFlags = [
+  'table',
+  'includeColumn',
+  'excludeColumn',
+  'where',
+  'format',
+  'partitions',
+  'snapshotTimeout',
+]
+
 const topicSinkFlags = [
   'topic',
   'table',
@@ -70,11 +83,18 @@ The database password comes from PGPASSWORD or --database-password-file.
 Examples:
   sluice connector source shop --database postgres://app@db/shop --table orders --table customers
   sluice connector source eu --database postgres://app@db/shop --table users --exclude-column users.password_hash --where "users:region = 'eu'"
+  sluice connector source outbox --database postgres://app@db/shop --outbox
   sluice connector sink copy --database postgres://app@db/reports --source shop
   sluice connector sink orders --database postgres://app@db/reports --topic shop.public.orders --table orders --create-table
   sluice connector list
   sluice connector resnapshot shop --yes
   sluice connector remove shop --database postgres://app@db/shop --yes`
+
+function formatOption(): Option {
+  return new Option('--format <format>', "the row as JSON, or Debezium's envelope")
+    .choices(['row', 'debezium'])
+    .default('row')
+}
 
 export function addCommand(program: Command): void {
   const connector = program
@@ -86,15 +106,12 @@ export function addCommand(program: Command): void {
       .command(usage)
       .requiredOption('--database <url>', 'the database, as postgres://USER@HOST:PORT/NAME')
       .option('--database-password-file <file>', "read the database user's password from this file")
-  const format = (): Option =>
-    new Option('--format <format>', "the row as JSON, or Debezium's envelope")
-      .choices(['row', 'debezium'])
-      .default('row')
   withDatabase('source <name>')
     .description(
-      'Write a snapshot of tables, and then each change, to the topics NAME.SCHEMA.TABLE',
+      'Write a snapshot of tables, and then each change, to the topics NAME.SCHEMA.TABLE, or deliver the outbox',
     )
-    .requiredOption('--table <table>', 'a table to capture (repeatable)', collect)
+    .addOption(new Option('--outbox', 'deliver the outbox instead').conflicts(tableSourceFlags))
+    .option('--table <table>', 'a table to capture (repeatable)', collect)
     .option(
       '--include-column <table.column>',
       'capture only such columns of the table (repeatable)',
@@ -106,7 +123,7 @@ export function addCommand(program: Command): void {
       'capture only the rows that match SQL (repeatable)',
       collect,
     )
-    .addOption(format())
+    .addOption(formatOption())
     .option('--partitions <count>', 'partitions of each new topic')
     .option('--snapshot-timeout <duration>', 'report a blocked snapshot after this (default: 1m)')
     .action(source)
@@ -121,7 +138,7 @@ export function addCommand(program: Command): void {
         .default('upsert'),
     )
     .option('--key <column>', 'a key column (repeatable; default: the primary key)', collect)
-    .addOption(format())
+    .addOption(formatOption())
     .option('--create-table', 'create missing tables, and add a column for each new field')
     .option('--ignore-unknown-fields', 'omit fields that have no column')
     .option('--attempts <count>', 'attempts for a record that does not fit', '1')
@@ -197,11 +214,15 @@ function conditionsOf(flags: readonly string[] = []): Record<string, string> {
   return Object.fromEntries(conditions)
 }
 
-async function source(name: string, flags: SourceFlags, command: Command): Promise<void> {
-  const shell = Shell.of(command)
+function sourceOptions(
+  common: DatabaseOptions,
+  flags: SourceFlags,
+): PostgresSourceOptions | PostgresOutboxOptions {
   const { table: tables, format, partitions, snapshotTimeout } = flags
-  const options = {
-    ...databaseOptions(shell, name, flags),
+  if (flags.outbox === true) return { ...common, outbox: true }
+  if (tables === undefined) throw new CommandError('USAGE', 'A source needs --table or --outbox.')
+  return {
+    ...common,
     tables,
     includeColumns: flags.includeColumn,
     excludeColumns: flags.excludeColumn,
@@ -216,6 +237,11 @@ async function source(name: string, flags: SourceFlags, command: Command): Promi
         ? undefined
         : Math.ceil(durationMs(snapshotTimeout, '--snapshot-timeout')),
   }
+}
+
+async function source(name: string, flags: SourceFlags, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const options = sourceOptions(databaseOptions(shell, name, flags), flags)
   const { runPostgresSource } = await import('../sdk/index.ts')
   await withClient(shell, async (client) =>
     runPostgresSource(client, { ...options, ...runOptions(shell) }),

@@ -56,7 +56,8 @@ const columns: readonly Column<ConnectorRow>[] = [
   {
     head: 'Lag',
     is: 'number',
-    cell: ({ kind, lag }) => (kind === 'source' ? size(lag) : count(lag)),
+    cell: ({ kind, lag, isOutbox }) =>
+      kind === 'source' && isOutbox !== true ? size(lag) : count(lag),
   },
   {
     head: 'Behind',

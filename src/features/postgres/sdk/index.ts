@@ -1,19 +1,23 @@
-/** The entry point `sluice/postgres`: connectors between PostgreSQL tables and topics. */
-import { connectorTopic } from '../../../cluster/ownership/core/names.ts'
+/** The entry point `sluice/postgres`: connectors between PostgreSQL tables and topics, and the outbox. */
+import { connectorTopic, ledgerTopic } from '../../../cluster/ownership/core/names.ts'
 import type { Client } from '../../../app/sdk/index.ts'
 import { isTransient, runConnector } from './connector.ts'
 import { connectorError } from './errors.ts'
 import {
   checkCopyOptions,
   checkName,
+  checkOutboxOptions,
   checkSinkOptions,
   checkSourceOptions,
   failureOptionsOf,
   isCopy,
+  isOutbox,
   type PostgresCopyOptions,
+  type PostgresOutboxOptions,
   type PostgresSinkOptions,
   type PostgresSourceOptions,
 } from './options.ts'
+import { runOutboxSource } from './outbox/outbox-source.ts'
 import { runSourceCopy } from './sink/copy-sink.ts'
 import { runSink } from './sink/sink.ts'
 import { SourceLog } from './source/source-log.ts'
@@ -25,24 +29,41 @@ export {
   type ConnectorOptions,
   type DatabaseOptions,
   type PostgresCopyOptions,
+  type PostgresOutboxOptions,
   type PostgresSinkOptions,
   type PostgresSourceOptions,
 } from './options.ts'
+export { type OutboxJobOptions } from '../../queues/host/index.ts'
+export {
+  createOutbox,
+  type OutboxEntry,
+  type OutboxEvent,
+  outboxJobs,
+  type OutboxJobs,
+  outboxTopic,
+  type OutboxTopic,
+  type RunSql,
+} from './outbox/outbox.ts'
 export { removeConnector } from './remove.ts'
 export { type ConnectorStatus } from './status.ts'
 
 /**
  * Writes a snapshot of tables to topics, and each change, exactly once. It retries outages of the database and the
  * cluster, and is a standby while another instance has its name. Resolves when `signal` aborts or the client closes.
- * Rejects with `CONNECTOR_FAILED` if an operator must act.
+ * Rejects with `CONNECTOR_FAILED` if an operator must act. With `outbox`, it delivers the database's outbox instead.
  *
  * @example
  * await runPostgresSource(client, { name: 'shop', database: 'postgres://app@db/shop', tables: ['orders'], signal })
+ * await runPostgresSource(client, { name: 'outbox', database: 'postgres://app@db/shop', outbox: true, signal })
  */
 export async function runPostgresSource(
   client: Client,
-  options: PostgresSourceOptions,
+  options: PostgresSourceOptions | PostgresOutboxOptions,
 ): Promise<void> {
+  if (isOutbox(options)) {
+    checkOutboxOptions(options)
+    return runConnector(client, { kind: 'source', options, run: runOutboxSource })
+  }
   checkSourceOptions(options)
   await runConnector(client, { kind: 'source', options, run: runSource })
 }
@@ -80,11 +101,12 @@ export async function listConnectors(client: Client): Promise<readonly Connector
  */
 export async function resnapshotSource(client: Client, name: string): Promise<void> {
   checkName(name)
-  if (
-    (await client.admin.listTopics()).every(
-      (topic) => topic.name !== connectorTopic(name, 'source'),
+  const topics = (await client.admin.listTopics()).map((topic) => topic.name)
+  if (topics.includes(ledgerTopic(name)))
+    throw connectorError(
+      `source ${name} delivers an outbox, which has no snapshot. Start the source to continue`,
     )
-  )
+  if (!topics.includes(connectorTopic(name, 'source')))
     throw connectorError(`there is no source ${name}. To see all: sluice connector list`)
   const signal = AbortSignal.timeout(120_000)
   for (let attempt = 1; ; attempt++) {

@@ -46,6 +46,12 @@ export interface PostgresSourceOptions extends ConnectorOptions {
   readonly snapshotTimeoutMs?: number | undefined
 }
 
+/** Options of `runPostgresSource` for the outbox of a database. */
+export interface PostgresOutboxOptions extends Omit<ConnectorOptions, 'format'> {
+  /** Delivers the jobs and events of `outboxJobs` and `outboxTopic`, instead of capturing tables. */
+  readonly outbox: true
+}
+
 /** Options of `runPostgresSink` for a copy of all tables of a source. */
 export interface PostgresCopyOptions extends Omit<ConnectorOptions, 'format'> {
   /** The name of the source. Each of its tables goes to the table with the same schema and name. */
@@ -111,6 +117,7 @@ export function checkSourceOptions(options: PostgresSourceOptions): void {
   checkDatabaseOptions('runPostgresSource', options, [
     ...connectorNames,
     'tables',
+    'outbox',
     'includeColumns',
     'excludeColumns',
     'where',
@@ -129,6 +136,15 @@ export function checkSourceOptions(options: PostgresSourceOptions): void {
     rejectOption('where must be an object with an SQL condition for each table name')
   checkCount('partitions', options.partitions)
   checkCount('snapshotTimeoutMs', options.snapshotTimeoutMs)
+}
+
+export function isOutbox(options: object): options is PostgresOutboxOptions {
+  return Reflect.get(Object(options), 'outbox') !== undefined
+}
+
+export function checkOutboxOptions(options: PostgresOutboxOptions): void {
+  checkDatabaseOptions('runPostgresSource with outbox', options, ['signal', 'onStatus', 'outbox'])
+  checkChoice('outbox', options.outbox, [true])
 }
 
 export function isCopy(

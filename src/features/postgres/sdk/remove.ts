@@ -4,12 +4,15 @@ import {
   connectorKinds,
   connectorOfTopic,
   connectorTopic,
+  ledgerTopic,
 } from '../../../cluster/ownership/core/names.ts'
 import { type Client } from '../../../app/sdk/index.ts'
 import { lockKeySql } from './connector.ts'
 import { Database } from './database.ts'
 import { connectorError, sqlStateOf } from './errors.ts'
 import { checkDatabaseOptions, type DatabaseOptions } from './options.ts'
+import { Ledger } from './outbox/ledger.ts'
+import { OutboxTables } from './outbox/outbox-tables.ts'
 import { deleteOffsets } from './sink/offset-table.ts'
 import { hasRestrictions, readPublication } from './source/tables/publication-catalog.ts'
 import { databaseIdOf, dropSlot, slotNameOf } from './source/slot.ts'
@@ -18,7 +21,7 @@ import { SourceLog } from './source/source-log.ts'
 const timeoutMs = 120_000
 
 /**
- * Removes a stopped connector: a source's replication slot and publication, or a sink's offsets, and the state topic.
+ * Removes a stopped connector: a source's replication slot and publication or its ledger, or a sink's offsets, and the state topic.
  * Tables and their topics stay. Rejects with `CONNECTOR_FAILED` while an instance is running.
  */
 export async function removeConnector(client: Client, options: DatabaseOptions): Promise<void> {
@@ -45,12 +48,28 @@ export async function removeConnector(client: Client, options: DatabaseOptions):
       (capture !== undefined || isOrphan) && (await dropSlot(database, slotNameOf(name)))
     if (capture !== undefined || hadSlot) await dropPublication(client, database, name)
     const hadOffsets = kind !== 'source' && (await deleteOffsets(database, name))
+    if (topics.has(ledgerTopic(name))) await removeLedger(client, database, { name, signal })
     if (kind !== undefined) await client.admin.deleteTopic(connectorTopic(name, kind))
     else if (!hadSlot && !hadOffsets)
       throw connectorError(`there is no connector ${name}. To see all: sluice connector list`)
   } finally {
     await database.close()
   }
+}
+
+/** First deletes the rows that the source has delivered, which the next one could not tell from the others. */
+async function removeLedger(
+  client: Client,
+  database: Database,
+  source: { readonly name: string; readonly signal: AbortSignal },
+): Promise<void> {
+  const tables = new OutboxTables(database)
+  const { id } = await client.admin.describeTopic(ledgerTopic(source.name))
+  if (await tables.follows(id)) {
+    await using ledger = new Ledger(client, tables, source)
+    await ledger.open()
+  }
+  await client.admin.deleteTopic(ledgerTopic(source.name))
 }
 
 /** The names `a-b` and `a_b` give the same slot. */

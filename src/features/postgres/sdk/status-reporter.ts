@@ -4,7 +4,14 @@ import { commandLine } from '../../../base/command-line.ts'
 import { connectorTopic, connectorTopicConfigs } from '../../../cluster/ownership/core/names.ts'
 import { type Client, type Producer } from '../../../app/sdk/index.ts'
 import { connectorError } from './errors.ts'
-import { type ConnectorOptions, isCopy, nameOf, type PostgresSinkOptions } from './options.ts'
+import {
+  type ConnectorOptions,
+  isCopy,
+  isOutbox,
+  nameOf,
+  type PostgresSinkOptions,
+} from './options.ts'
+import { type OutboxBacklog } from './outbox/outbox-tables.ts'
 import { entryRecord, stateEntries } from './state-topic.ts'
 import { type ConnectorStatus, failedTablesMax, unknownStatus } from './status.ts'
 
@@ -27,7 +34,10 @@ export class StatusReporter {
     this.#options = options
     this.#producer = client.producer()
     this.#topic = connectorTopic(options.name, kind)
-    this.#status = unknownStatus({ name: options.name, kind })
+    this.#status = {
+      ...unknownStatus({ name: options.name, kind }),
+      ...(isOutbox(options) && { isOutbox: true }),
+    }
   }
 
   get isClientClosed(): boolean {
@@ -84,6 +94,19 @@ export class StatusReporter {
     this.#samples = this.#samples.filter((sample) => sample.end > position)
     const lagMs = Math.round(nowMs - (this.#samples[0]?.atMs ?? nowMs))
     this.#status = { ...this.#status, lag: Math.max(0, end - position), lagMs }
+  }
+
+  measuredOutbox({ waitingCount, failedCount, oldestMs, firstError }: OutboxBacklog): void {
+    const { name } = this.#status
+    // @warning waits: A row of a PostgreSQL outbox cannot be delivered. It stays in `sluice.outbox_failed`, and is retried.
+    if (firstError !== null && firstError !== this.#lastRejection)
+      this.#client.log('warn', 'connector-advice', {
+        name,
+        reason: `Source ${name} cannot deliver ${firstError}`,
+      })
+    this.#lastRejection = firstError
+    const lag = { lag: waitingCount, lagMs: Math.round(Math.max(0, oldestMs)) }
+    this.#status = { ...this.#status, ...lag, rejectedCount: failedCount, error: firstError }
   }
 
   async enter(state: ConnectorStatus['state'], error = this.#lastRejection): Promise<void> {

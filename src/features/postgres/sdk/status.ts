@@ -20,13 +20,15 @@ export interface ConnectorStatus {
     | 'stopped'
     | 'offline'
     | 'unknown'
-  /** Bytes of WAL that a source has not processed, or offsets that a sink has not. Null if unknown. */
+  /** Set for a source that delivers an outbox. */
+  readonly isOutbox?: true
+  /** Bytes of WAL that a source has not processed, rows in its outbox, or offsets that a sink has not processed. Null if unknown. */
   readonly lag: number | null
   /** How long the oldest unprocessed input has been waiting while this instance ran, in ms. Null if unknown. */
   readonly lagMs: number | null
   /** Records that the instance has written since it started. */
   readonly recordCount: number
-  /** Records that the sink instance has dead-lettered or skipped. */
+  /** Records that the sink instance has dead-lettered or skipped, or the rows that are now in `sluice.outbox_failed`. */
   readonly rejectedCount: number
   /** Why the connector is retrying or has failed, or else the error of its first failed table or last rejected record. */
   readonly error: string | null
@@ -96,6 +98,7 @@ function statusOf(unknown: ConnectorStatus, stored: unknown): ConnectorStatus {
     state !== 'failed' && state !== 'stopped' && Date.now() - reportedAtMs > offlineAfterMs
   return {
     ...unknown,
+    ...(field('isOutbox') === true && { isOutbox: true }),
     state: isOffline ? 'offline' : state,
     lag: isOffline ? null : integer('lag'),
     lagMs: isOffline ? null : integer('lagMs'),
