@@ -37,6 +37,7 @@ import { large } from './suites/with-kafka/large.ts'
 import { later } from './suites/scheduled.ts'
 import { memory } from './suites/memory.ts'
 import { partitions } from './suites/partitions.ts'
+import { pgBoss } from './suites/pg-boss.ts'
 import { processes } from './suites/processes.ts'
 import { endurance } from './suites/endurance.ts'
 import { queues } from './suites/with-kafka/queues.ts'
@@ -146,6 +147,7 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
       withKafka: !values['without-kafka'],
     })(options),
   bullmq: bullmqSuite,
+  'pg-boss': async (options) => pgBoss(positiveNumber(values.pairs, values.quick ? 1 : 2))(options),
   debezium,
   queues: async (options) => [
     ...(optionalRelease() === undefined ? await bullmqSuite(options) : []),
@@ -213,12 +215,13 @@ const versusSuites = [...new Set(cases.map(({ suite }) => suite))]
 const help = `npm run bench -- [suite…] [options]
 
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance, terabyte and those with Kafka
-  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing, bullmq and debezium, and large and aged without --against
+  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing, bullmq, pg-boss and debezium, and large and aged without --against
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
   everyday           the Java client at its defaults; takes --against ${lastRelease.name}, --pairs (default 3) and --case: ${Object.keys(everydayCases).join(', ')}
   commits            the time of an offset commit; takes --against ${lastRelease.name} and --pairs (default 4)
   queues             includes bullmq, unless it has --against ${lastRelease.name}; takes --pairs (default 4)
   bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2) and --case: ${bullmqCases.join(', ')}
+  pg-boss            jobs that are added in PostgreSQL transactions, against pg-boss; needs PostgreSQL, not Kafka; takes --pairs (default 2)
   degraded           stalls and p99 with one degraded node, and demotions of a healthy cluster under full load; needs Linux and gcc; takes --without-kafka, --minutes and --case: ${degradedCases.join(', ')}
   debezium           the PostgreSQL source against Debezium, both writing to Sluice; needs PostgreSQL, a JDK and Maven
   streams            sluice/streams beside Kafka Streams; takes --pairs (default 3) and --case: ${streamsCases.join(', ')}

@@ -2,6 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { registerCleanup } from './cleanup.ts'
 import { cpuSeconds } from './proc.ts'
+import { cachedDownload } from '../interop/download-cache.ts'
 
 /** The output and CPU time of a child process that has exited. */
 export interface ChildResult {
@@ -61,4 +62,13 @@ function sampleCpuSeconds(pid: number, previous: number): number {
   } catch {
     return previous // The process has just exited.
   }
+}
+
+/** Installs npm packages into the cache on first use, and returns their directory. */
+export async function installPackages(packages: readonly string[]): Promise<string> {
+  return cachedDownload(packages.join('-'), async (directory) => {
+    const flags = ['--prefix', directory, '--no-audit', '--no-fund', '--ignore-scripts']
+    const what = `installing ${packages.join(' and ')}`
+    return run('npm', ['install', ...flags, ...packages], { limitSeconds: 300, what })
+  })
 }

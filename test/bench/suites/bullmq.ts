@@ -7,10 +7,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { present } from '../../../src/base/assert.ts'
-import { cachedDownload } from '../../interop/download-cache.ts'
 import { freePort } from '../../processes/free-port.ts'
 import { type Metric, rowOf } from '../alternate.ts'
-import { run, stopChild } from '../child.ts'
+import { installPackages, run, stopChild } from '../child.ts'
 import { registerCleanup } from '../cleanup.ts'
 import { startSluiceServer } from '../cluster-pair.ts'
 import type { JobResult, JobSpec } from '../load/jobs.ts'
@@ -45,7 +44,7 @@ export function bullmq(roundCount: number, names: readonly string[]): Suite {
   const selected = plan.filter(([work]) => names.length === 0 || names.includes(work))
   const hasRedis = selected.some(([, sides]) => sides.includes('defaults'))
   return async ({ isQuick }) => {
-    const directory = hasRedis ? await installBullMq() : ''
+    const directory = hasRedis ? await installPackages(packages) : ''
     await using always = hasRedis
       ? await startRedis(redisArgs['appendfsync always'], directory)
       : undefined
@@ -139,17 +138,6 @@ async function runJobs(spec: JobSpec): Promise<JobResult> {
   const options = { limitSeconds: 120, what: `the ${spec.work} workload of ${spec.server.type}` }
   const { stdout } = await run(process.execPath, [loadProgram, JSON.stringify(spec)], options)
   return JSON.parse(stdout) as JobResult // decoder: trusted output of the load generator
-}
-
-/** Installs BullMQ into the cache on first use, and returns its directory. */
-async function installBullMq(): Promise<string> {
-  return cachedDownload(packages.join('-'), async (directory) => {
-    const flags = ['--prefix', directory, '--no-audit', '--no-fund', '--ignore-scripts']
-    return run('npm', ['install', ...flags, ...packages], {
-      limitSeconds: 300,
-      what: 'installing BullMQ',
-    })
-  })
 }
 
 /** Starts `redis-server` on loopback, with its files in a temporary directory. */
