@@ -48,12 +48,12 @@ export const typeCheckedPages = [
   'docs/guides/postgres-pipeline.md',
   'docs/guides/postgres-sink.md',
   'docs/guides/postgres-source.md',
-  'docs/guides/queue-workers.md',
   'docs/guides/scheduled-records.md',
   'docs/guides/schema-registry.md',
   'docs/migration/from-job-queues.md',
   'docs/migration/from-kafkajs.md',
   'docs/recipes/graceful-shutdown.md',
   'docs/recipes/nestjs.md',
+  'docs/reference/queue-calls.md',
   'docs/tutorial.md',
 ]

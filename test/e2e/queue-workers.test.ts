@@ -107,10 +107,8 @@ test(
   async () => {
     const { bootstrap } = running
     await using client = new Client({ bootstrap })
-    for (const name of ['mails', 'mails.sent', 'mails.dead'])
-      await client.admin.createTopic(name, { partitions: 1 })
-    const producer = client.producer()
-    await producer.send('mails', { value: '{"to":"ann"}' })
+    const mails = await client.jobs('mails', { version: 1 })
+    await mails.add({ to: 'ann' })
     const examples = snippetsOf('docs/recipes/nestjs.md')
       .filter((code) => code.includes('@nestjs/core'))
       .map((code) => code.replace('127.0.0.1:7092', bootstrap))
@@ -137,16 +135,16 @@ test(
       expect(await closed).toEqual([null, 'SIGTERM'])
     })
 
-    expect(await client.admin.listOffsets('mails.sent', { type: 'latest' })).toMatchObject([
+    expect(await client.admin.listOffsets('receipts', { type: 'latest' })).toMatchObject([
       { offset: 1 },
     ])
-    expect(await client.admin.groups.describe('sender')).toMatchObject({
+    expect(await client.admin.groups.describe('mails')).toMatchObject({
       members: [],
       partitions: [{ lag: 0, shared: { inFlight: 0, retrying: 0, dead: 0 } }],
     })
-    await producer.send('mails', { value: 'next' })
-    const next = ['consume', 'mails', '--share', '--group', 'sender', '--max', '1']
-    expect((await sluice([...next, '--bootstrap', bootstrap])).stdout).toBe('next\n')
+    await mails.add('next')
+    const next = ['consume', 'mails', '--share', '--group', 'mails', '--max', '1']
+    expect((await sluice([...next, '--bootstrap', bootstrap])).stdout).toBe('"next"\n')
   },
 )
 

@@ -16,7 +16,7 @@ test('the guide’s program and the CLI consume a queue, and its share group is 
     printed.push(format(...values)),
   )
   const signals = process.listeners('SIGTERM')
-  const page = snippetsOf('docs/guides/queue-workers.md')
+  const page = snippetsOf('docs/reference/queue-calls.md')
     .join('\n')
     .replace('127.0.0.1:7092', bootstrap)
   const program = asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)

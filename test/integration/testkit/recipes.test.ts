@@ -29,9 +29,8 @@ test('a graceful shutdown completes the open request and the running job', async
     'service.ts',
   )
   await using cluster = await TestCluster.start({ brokers: 1 })
-  const { admin } = cluster.client()
-  await admin.createTopic('uploads', { partitions: 1 })
-  await cluster.client().producer().send('uploads', { value: 'running' })
+  const uploads = await cluster.client().jobs<string>('uploads', { version: 1 })
+  await uploads.add('running')
   const job = new EventEmitter()
   const started = once(job, 'started')
   const mayFinish = once(job, 'may-finish')
@@ -62,13 +61,11 @@ test('a graceful shutdown completes the open request and the running job', async
   await working
 
   // The worker may have stopped before the second upload reached it. The next worker gets only what it left.
-  await cluster.client().producer().send('uploads', { value: 'last' })
-  const next = cluster.client().queue('uploads', { group: 'thumbnails' })
-  const running = next.run(({ value }) => handled.push(Buffer.from(value ?? []).toString()))
+  await uploads.add('last')
+  const next = uploads.work(({ value }) => handled.push(value))
   await expect
     .poll(() => handled, { timeout: 20_000 })
     .toEqual(expect.arrayContaining(['half sent', 'last']))
   await next.close()
-  await running
   expect(handled.toSorted()).toEqual(['half sent', 'last', 'running'])
 })
