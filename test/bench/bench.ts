@@ -130,13 +130,13 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
     commits(optionalRelease(), positiveNumber(values.pairs, values.quick ? 1 : 4))(options),
   clients,
   streams: async (options) =>
-    streams(
-      options,
-      positiveNumber(values.pairs, values.quick ? 1 : 3),
-      values.case.map((name) =>
+    streams({
+      pairCount: positiveNumber(values.pairs, values.quick ? 1 : 2),
+      names: values.case.map((name) =>
         streamsCases.includes(name) ? name : usage(`unknown case ${name}`),
       ),
-    ),
+      withKafka: !values['without-kafka'],
+    })(options),
   groups,
   degraded: async (options) =>
     degraded({
@@ -224,8 +224,8 @@ const help = `npm run bench -- [suite…] [options]
   pg-boss            jobs that are added in PostgreSQL transactions, against pg-boss; needs PostgreSQL, not Kafka; takes --pairs (default 2)
   degraded           stalls and p99 with one degraded node, and demotions of a healthy cluster under full load; needs Linux and gcc; takes --without-kafka, --minutes and --case: ${degradedCases.join(', ')}
   debezium           the PostgreSQL source against Debezium, both writing to Sluice; needs PostgreSQL, a JDK and Maven
-  streams            sluice/streams beside Kafka Streams; takes --pairs (default 3) and --case: ${streamsCases.join(', ')}
   interfaces         the CPU time of the SDK, the CLI, HTTP and plain gRPC beside their peers; needs kcat; takes --pairs (default 3), --records and --case: ${Object.keys(interfaceCases).join(', ')}
+  streams            sluice/streams beside Kafka Streams, both exactly-once; takes --without-kafka, --pairs (default 2) and --case: ${streamsCases.join(', ')} (default: the first four)
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK

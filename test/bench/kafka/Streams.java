@@ -24,19 +24,19 @@ import org.apache.kafka.streams.state.BuiltInDslStoreSuppliers;
  */
 public class Streams {
   static final double MEASURED_SHARE = 0.9;
-  /** The JVM is warm once its JIT compiler takes less than this share of the CPU time of a run. */
-  static final double COMPILER_SHARE_MAX = 0.05;
 
   record Measured(double rate, double cpuMicros, double compilerShare) {}
 
   public static void main(String[] args) throws Exception {
     // Log4j then logs only errors. A warning for each late record would dominate the measurement.
     System.clearProperty("log4j2.configurationFile");
-    for (int run = 0; run < Integer.parseInt(args[5]); run++)
-      if (measure(args, args[3] + "." + run, args[3] + ".warmup").compilerShare < COMPILER_SHARE_MAX) break;
-    Measured measured = measure(args, args[3], args[3]);
-    String peak = Files.readAllLines(Path.of("/proc/self/status")).stream().filter(line -> line.startsWith("VmHWM")).findFirst().get();
-    System.out.println(measured.rate + " " + measured.cpuMicros + " " + Long.parseLong(peak.replaceAll("\\D", "")) / 1024.0 + " " + measured.compilerShare);
+    var figures = System.out;
+    System.setOut(System.err);
+    for (String request; (request = IO.readln()) != null; ) {
+      Measured measured = measure(args, request.split(" ")[0], request.endsWith(" all"));
+      String peak = Files.readAllLines(Path.of("/proc/self/status")).stream().filter(line -> line.startsWith("VmHWM")).findFirst().get();
+      figures.println(measured.rate + " " + measured.cpuMicros + " " + Long.parseLong(peak.replaceAll("\\D", "")) / 1024.0 + " " + measured.compilerShare);
+    }
   }
 
   static KStream<String, String> resultsOf(String work, StreamsBuilder builder, KStream<String, String> lines, Runnable probe) {
@@ -66,6 +66,13 @@ public class Streams {
         lines
           .peek((key, line) -> probe.run())
           .join(builder.table("names", Consumed.with(Serdes.String(), Serdes.String())), (line, name) -> name + ": " + line);
+      case "reorder" ->
+        lines
+          .leftJoin(
+            lines.repartition(Repartitioned.as("keys")).peek((key, line) -> probe.run()).groupByKey().count(),
+            (line, count) -> (count == null ? 0 : count) + ": " + line)
+          .peek((key, line) -> probe.run());
+      case "disk" -> lines.peek((key, line) -> probe.run()).groupByKey().count().toStream().mapValues(count -> count.toString());
       default -> throw new IllegalArgumentException(work);
     };
   }
@@ -78,16 +85,16 @@ public class Streams {
     return 1_000_000 * ManagementFactory.getCompilationMXBean().getTotalCompilationTime();
   }
 
-  static Measured measure(String[] args, String id, String output) throws InterruptedException {
+  static Measured measure(String[] args, String id, boolean processesAll) throws InterruptedException {
     String work = args[1];
     long lineCount = Long.parseLong(args[2]);
-    long total = work.startsWith("count") ? 8 * lineCount : lineCount;
+    long total = work.startsWith("count") ? 8 * lineCount : work.equals("reorder") ? 2 * lineCount : lineCount;
     long measuredCount = Math.round(MEASURED_SHARE * total);
     CountDownLatch done = new CountDownLatch(1);
     // Only the stream thread writes these, and the latch publishes them.
     var run = new Object() { long readCount, count, nanos, cpuNanos, compilerNanos; };
     StreamsBuilder builder = new StreamsBuilder();
-    KStream<String, String> lines = builder.<String, String>stream("lines").peek((key, line) -> {
+    KStream<String, String> lines = builder.<String, String>stream(work.equals("disk") ? "visits" : "lines").peek((key, line) -> {
       if (++run.readCount > 1) return;
       run.cpuNanos = -cpuNanos();
       run.compilerNanos = -compilerNanos();
@@ -99,15 +106,17 @@ public class Streams {
         run.cpuNanos += cpuNanos();
         run.compilerNanos += compilerNanos();
       }
-      if (run.count == total) done.countDown();
-    }).to(output);
+      if (run.count == (processesAll ? total : measuredCount)) done.countDown();
+    }).to(id);
     Properties options = new Properties();
     options.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
     options.put(StreamsConfig.APPLICATION_ID_CONFIG, id);
-    options.put(StreamsConfig.STATE_DIR_CONFIG, args[4]);
+    options.put(StreamsConfig.STATE_DIR_CONFIG, args[3]);
     options.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.String().getClass());
     options.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.String().getClass());
-    options.put(StreamsConfig.DSL_STORE_SUPPLIERS_CLASS_CONFIG, BuiltInDslStoreSuppliers.InMemoryDslStoreSuppliers.class);
+    options.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
+    if (!work.equals("disk"))
+      options.put(StreamsConfig.DSL_STORE_SUPPLIERS_CLASS_CONFIG, BuiltInDslStoreSuppliers.InMemoryDslStoreSuppliers.class);
     options.put("auto.offset.reset", "earliest");
     if (work.equals("count-changes")) options.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0);
     try (KafkaStreams streams = new KafkaStreams(builder.build(), options)) {

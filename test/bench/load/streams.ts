@@ -1,10 +1,12 @@
 /**
- * The `sluice/streams` application of the `streams` suite. It processes the topic `lines` repeatedly, under new application
- * IDs, and prints the measurements of the last, warm run. They span from the first line that is read until 90% of the
- * records have reached the last operator. kafka/Streams.java has the same topologies and arguments.
+ * The `sluice/streams` application of the `streams` suite. For each line `ID part` or `ID all` on stdin, it processes the
+ * input under that application ID, writes to the topic ID, and prints the measurements. They span from the first record
+ * that is read until 90% of the records have reached the last operator, where `part` ends the run. kafka/Streams.java has
+ * the same topologies and arguments.
  */
 import { EventEmitter, once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from '../../../src/app/sdk/index.ts'
 import {
@@ -18,10 +20,10 @@ import {
 
 type Lines = KStream<string | undefined, string>
 
-const [bootstrap = '', work = '', lineCountText, applicationId = '', , warmUpCountMax = '1'] =
-  process.argv.slice(2)
+const [bootstrap = '', work = '', lineCountText, stateDir = ''] = process.argv.slice(2)
 const lineCount = Number(lineCountText)
-const total = work === 'count' ? 8 * lineCount : lineCount
+/** How often the probe is called. */
+const total = lineCount * ({ count: 8, reorder: 2 }[work] ?? 1)
 /** The last records of a windowed topology wait until the input is idle, which is no measure of throughput. */
 const measuredShare = 0.9
 const text = { key: serde.string, value: serde.string }
@@ -58,6 +60,16 @@ function resultsOf(builder: StreamsBuilder, lines: Lines, probe: () => void): Li
       return lines
         .peek(probe)
         .join(builder.table(topic('names', text)), (line, name) => `${name}: ${line}`)
+    case 'reorder': {
+      const counts = lines
+        .repartition({ name: 'keys' })
+        .peek(probe)
+        .groupByKey()
+        .count({ store: 'counts' })
+      return lines.leftJoin(counts, (line, count) => `${count ?? 0}: ${line}`).peek(probe)
+    }
+    case 'disk':
+      return lines.peek(probe).groupByKey().count({ store: 'counts' }).toStream().mapValues(String)
     default:
       throw new Error(`unknown topology ${work}`)
   }
@@ -69,22 +81,22 @@ function sample(): { readonly ms: number; readonly cpuMicros: number } {
 }
 
 /** Returns lines per second and microseconds of CPU time per line. */
-async function measure(id: string, output: string): Promise<readonly number[]> {
+async function measure(id: string, extent: string): Promise<readonly number[]> {
   const events = new EventEmitter()
   const done = once(events, 'done')
   const measuredCount = Math.round(measuredShare * total)
   let [start, end] = [sample(), sample()]
   let [readCount, count] = [0, 0]
   const builder = new StreamsBuilder()
-  const lines = builder.stream(topic('lines', text)).peek(() => {
+  const lines = builder.stream(topic(work === 'disk' ? 'visits' : 'lines', text)).peek(() => {
     if (++readCount === 1) start = sample()
   })
   resultsOf(builder, lines, () => {
     if (++count === measuredCount) end = sample()
-    if (count === total) events.emit('done')
-  }).to(topic(output, text))
+    if (count === (extent === 'all' ? total : measuredCount)) events.emit('done')
+  }).to(topic(id, text))
   await using client = new Client({ bootstrap })
-  await using app = new StreamsApp(client, builder.build(), { applicationId: id })
+  await using app = new StreamsApp(client, builder.build(), { applicationId: id, ...(work === 'disk' && { stateDir }) })
   await app.start()
   await Promise.race([done, app.finished])
   const measuredLines = measuredShare * lineCount
@@ -94,11 +106,10 @@ async function measure(id: string, output: string): Promise<readonly number[]> {
   ]
 }
 
-// The latency of the calls limits their rate, so they need no warm-up.
-const warmUpCount = work === 'async' ? 0 : Math.min(3, Number(warmUpCountMax))
-for (let run = 0; run < warmUpCount; run++)
-  await measure(`${applicationId}.${run}`, `${applicationId}.warmup`)
-const measured = await measure(applicationId, applicationId)
-// `maxRSS` would include the memory of the parent at the fork.
-const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1])
-process.stdout.write(`${[...measured, peakKib / 1024].join(' ')}\n`)
+for await (const line of createInterface({ input: process.stdin })) {
+  const [id = '', extent = ''] = line.split(' ')
+  const measured = await measure(id, extent)
+  // `maxRSS` would include the memory of the parent at the fork.
+  const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1])
+  process.stdout.write(`${[...measured, peakKib / 1024].join(' ')}\n`)
+}
