@@ -34,7 +34,10 @@ export function isMap(value: unknown): value is ReadonlyMap<unknown, unknown> {
 export function isPromise(
   value: unknown,
 ): value is { readonly catch: (handle: () => void) => unknown } {
-  return isBuiltin(value, 'Promise')
+  // Streams tests every result of a user's function, and the name is slow to get.
+  return (
+    typeof value === 'object' && value !== null && 'then' in value && isBuiltin(value, 'Promise')
+  )
 }
 
 export function isRegExp(value: unknown): value is RegExp {

@@ -345,6 +345,12 @@ export class ByteWriter {
     return this.#bytes.slice(0, this.#length)
   }
 
+  /** Starts again, and overwrites the view that `finish` has returned. */
+  clear(): this {
+    this.#length = 0
+    return this
+  }
+
   #grow(length: number): number {
     const from = this.#length
     const needed = from + length

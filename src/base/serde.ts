@@ -30,18 +30,24 @@ export function isReadOnlySerde(serde: object): boolean {
 }
 
 /** By `serialize` function, which an application may replace. */
-const textWriters = new WeakMap<object, (value: never) => string>()
+const textWriters = new WeakMap<object, (value: never) => string | undefined>()
 
-/** Records that a serde writes the UTF-8 of the well-formed string that `write` returns, so that callers can encode it. */
-export function withTextWriter<T>(write: (value: T) => string, serde: Serde<T>): Serde<T> {
+/**
+ * Records that a serde writes the UTF-8 of the well-formed string that `write` returns, so that callers can encode it.
+ * `write` returns undefined for a value that only `serialize` can handle.
+ */
+export function withTextWriter<T>(
+  write: (value: T) => string | undefined,
+  serde: Serde<T>,
+): Serde<T> {
   textWriters.set(serde.serialize, write)
   return serde
 }
 
 export function textWriterOf<T>(
   serde: Pick<Serde<T>, 'serialize'>,
-): ((value: T) => string) | undefined {
-  return textWriters.get(serde.serialize) as ((value: T) => string) | undefined // `withTextWriter` checked the type
+): ((value: T) => string | undefined) | undefined {
+  return textWriters.get(serde.serialize) as ((value: T) => string | undefined) | undefined // `withTextWriter` checked the type
 }
 
 /** Names a serde's format, so that a state store can detect rows that were written with a different serde. */

@@ -23,11 +23,11 @@ export interface ProducerRecord<K, V> {
   /** The value. A null value (a tombstone) is sent as `undefined`; with a serde, that requires `serde.nullable`. */
   readonly value: V
   /** Record headers. String values are encoded as UTF-8. Default: none. */
-  readonly headers?: HeadersInput
+  readonly headers?: HeadersInput | undefined
   /** Timestamp in ms since the Unix epoch. Default: the current time. */
-  readonly timestampMs?: number
+  readonly timestampMs?: number | undefined
   /** Explicit partition. Overrides partitioning by key. */
-  readonly partition?: number
+  readonly partition?: number | undefined
   /**
    * Time to live in a queue, in ms from the record's timestamp. A worker starts no attempt after that, and dead-letters
    * or skips the job. It is sent as the header `sluice-ttl-ms`, which consumers ignore. Default: the worker's `ttlMs`.

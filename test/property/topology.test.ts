@@ -10,12 +10,14 @@ import {
   windows,
 } from '../../src/features/streams/sdk/index.ts'
 import { ByteMap } from '../../src/features/streams/core/topology/stores/byte-map.ts'
+import { type KeyId, KeyMap } from '../../src/features/streams/core/topology/stores/key-map.ts'
 import { OrderedRows } from '../../src/features/streams/core/topology/stores/ordered-rows.ts'
 import {
   MemoryRows,
   RowSerializationError,
 } from '../../src/features/streams/core/topology/stores/rows.ts'
 import { TableStore } from '../../src/features/streams/core/topology/stores/table-store.ts'
+import { Tournament } from '../../src/features/streams/core/topology/time/tournament.ts'
 import { sample } from '../sample.ts'
 
 const clicks = topic('clicks', { key: serde.string, value: serde.int64 })
@@ -156,6 +158,58 @@ test.each(seeds)('ordered rows equal a sorted map, including after reopening (se
   expect([...ordered.range('2', '3')].map(({ sortKey, value }) => [sortKey, value])).toEqual(some)
 })
 
+test.each(seeds)(
+  'deleting a range leaves the same rows as deleting its entries (seed %i)',
+  (seed) => {
+    const random = seededRandom(seed)
+    const [byRange, byEntry] = [restored([]), restored([])]
+    const keyOf = (number: number): string => String(number).padStart(4, '0')
+    const set = (key: string, value: string): void => {
+      for (const { ordered } of [byRange, byEntry]) ordered.set(key, value)
+    }
+    for (let step = 0; step < 40; step++) {
+      const from = random.below(1000)
+      const to = from + random.below(400)
+      if (random.chance(0.6)) for (let at = from; at < to; at++) set(keyOf(at), String(step))
+      else {
+        byRange.ordered.deleteRange(keyOf(from), keyOf(to))
+        for (let at = from; at < to; at++) byEntry.ordered.delete(keyOf(at))
+      }
+      if (random.chance(0.5)) continue
+      for (const { ordered } of [byRange, byEntry]) ordered.flush()
+      expect(byRange.stored()).toEqual(byEntry.stored())
+    }
+    expect([...byRange.ordered.range()]).toEqual([...byEntry.ordered.range()])
+  },
+)
+
+test.each(seeds)('a key map equals a Map (seed %i)', (seed) => {
+  const random = seededRandom(seed)
+  const special = [NaN, -0, Infinity, Number.MAX_SAFE_INTEGER, '', 'NaN']
+  const [map, model] = [new KeyMap<number>(), new Map<KeyId, number>()]
+  for (let step = 0; step < 3000; step++) {
+    const at = random.below(300)
+    const key =
+      [at, -at, at / 8, at * 2 ** 32, String(at), `語${at}`, special[at % 6]][step % 7] ?? 0
+    expect(map.get(key)).toBe(model.get(key))
+    if (random.chance(0.5)) for (const each of [map, model]) each.set(key, step)
+  }
+  expect(map.size).toBe(model.size)
+  expect(new Set(map.values())).toEqual(new Set(model.values()))
+})
+
+test.each([1, 2, 3, 8, 100])('a tournament of %i finds the first of the lowest values', (count) => {
+  const random = seededRandom(count)
+  const tournament = new Tournament(count)
+  const model = Array.from({ length: count }, () => Infinity)
+  for (let step = 0; step < 1000; step++) {
+    const at = random.below(count)
+    model[at] = random.chance(0.2) ? Infinity : random.below(20) / 2 - 1
+    tournament.set(at, model[at])
+    expect(tournament.lowestIndex).toBe(model.indexOf(Math.min(...model)))
+  }
+})
+
 type Put = readonly [key: Uint8Array, value: Uint8Array | undefined]
 type Write = readonly [text: string, value: string | undefined]
 
@@ -184,7 +238,8 @@ function restored(changelog: Put[]) {
     Array.from(entries, ({ sortKey, value }) => `${sortKey}=${value.trim()}`)
   const queried = (): string[] =>
     lines([...rows.entries()].flatMap((row) => ordered.readRow(...row))).sort()
-  return { ordered, apply, queried, listed: () => lines(ordered.range()) }
+  const stored = (): string[] => Array.from(rows.entries(), (row) => row.join(' ')).sort()
+  return { ordered, apply, queried, stored, listed: () => lines(ordered.range()) }
 }
 
 /** Generates runs of adjacent keys to set or delete, so that pages are split, emptied and recreated. */

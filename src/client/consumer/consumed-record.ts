@@ -163,11 +163,10 @@ export class ConsumedRecord<K, V> {
 
   /** Returns the key and value without deserializing them. Null is returned as undefined. */
   raw(): { readonly key: Uint8Array | undefined; readonly value: Uint8Array | undefined } {
-    const part = (at: number, size: number): Uint8Array | undefined =>
-      size < 0 ? undefined : this.#bytes.view(at, size)
+    const bytes = this.#bytes
     return {
-      key: part(this.#keyAt, this.#keyBytes),
-      value: part(this.#valueAt(), this.#valueBytes),
+      key: this.#keyBytes < 0 ? undefined : bytes.view(this.#keyAt, this.#keyBytes),
+      value: this.#valueBytes < 0 ? undefined : bytes.view(this.#valueAt(), this.#valueBytes),
     }
   }
 

@@ -96,7 +96,10 @@ async function measure(id: string, extent: string): Promise<readonly number[]> {
     if (count === (extent === 'all' ? total : measuredCount)) events.emit('done')
   }).to(topic(id, text))
   await using client = new Client({ bootstrap })
-  await using app = new StreamsApp(client, builder.build(), { applicationId: id, ...(work === 'disk' && { stateDir }) })
+  await using app = new StreamsApp(client, builder.build(), {
+    applicationId: id,
+    ...(work === 'disk' && { stateDir }),
+  })
   await app.start()
   await Promise.race([done, app.finished])
   const measuredLines = measuredShare * lineCount

@@ -7,7 +7,8 @@ test('texts of any length and script keep their bytes while later ones are writt
   const texts = Array.from(
     { length: 300 },
     (_, at) =>
-      (at % 7 === 0 ? '語😀' : `${at % 10}`).repeat(at * 61) + (['', 'é', '😀'][at % 3] ?? ''),
+      (at % 7 === 0 ? '語😀' : `${at % 10}`).repeat(at < 50 ? at : at * 61) +
+      (['', 'é', '😀'][at % 3] ?? ''),
   )
   const written = texts.flatMap((text) => [
     shortLivedBytesOf(serde.string, text),

@@ -355,7 +355,7 @@ export class TopologyTestDriver {
   #stampOf(topic: string, record: BytesRecord): number {
     return (
       this.#time?.stamp(topic, (time) =>
-        this.#task.eventTimeOf(topic, record, this.#nowMs, time),
+        this.#task.eventTimeOf(topic, record, () => this.#nowMs, time),
       ) ?? -1
     )
   }
@@ -395,7 +395,7 @@ export class TopologyTestDriver {
       const [first] = queue.records
       if (first !== undefined)
         this.#time?.advance(queue.topic, first.stampMs, (time) =>
-          this.#task.eventTimeOf(queue.topic, first.record, this.#nowMs, time),
+          this.#task.eventTimeOf(queue.topic, first.record, () => this.#nowMs, time),
         )
       this.#nonEmptyQueues.pop()
       const next = queue.records.shift()

@@ -23,6 +23,8 @@ export interface RecordHeader {
 }
 
 const fixedBytesMax = 36 // length 5, attributes 1, timestamp 10, offset, key, value and header count 5 each
+/** Up to this size, a loop copies faster than `set`. */
+const shortFieldBytesMax = 16
 const noHeaders: readonly RecordHeader[] = []
 const scratchBuffers = new Slab()
 
@@ -174,9 +176,8 @@ function namesOf(headers: readonly RecordHeader[]): readonly Uint8Array[] {
 
 function headersBytes(names: readonly Uint8Array[], headers: readonly RecordHeader[]): number {
   let length = varintBytesOf(headers.length)
-  for (const [index, header] of headers.entries()) {
-    length += fieldBytes(names[index]) + fieldBytes(header.value)
-  }
+  for (let index = 0; index < headers.length; index++)
+    length += fieldBytes(names[index]) + fieldBytes(headers[index]?.value)
   return length
 }
 
@@ -187,9 +188,9 @@ function writeHeaders(
   headers: readonly RecordHeader[],
 ): number {
   let at = writeVarint(bytes, from, headers.length)
-  for (const [index, header] of headers.entries()) {
+  for (let index = 0; index < headers.length; index++) {
     at = writeField(bytes, at, names[index])
-    at = writeField(bytes, at, header.value)
+    at = writeField(bytes, at, headers[index]?.value)
   }
   return at
 }
@@ -203,9 +204,11 @@ function writeField(bytes: Uint8Array, from: number, field: Uint8Array | undefin
     bytes[from] = 1 // zigzag of -1: null
     return from + 1
   }
-  const at = writeVarint(bytes, from, field.length)
-  bytes.set(field, at)
-  return at + field.length
+  const { length } = field
+  const at = writeVarint(bytes, from, length)
+  if (length > shortFieldBytesMax) bytes.set(field, at)
+  else for (let index = 0; index < length; index++) bytes[at + index] = field[index] ?? 0
+  return at + length
 }
 
 /** The encoded size of a zigzag varint. Each record has several short ones, so they have a fast path. */

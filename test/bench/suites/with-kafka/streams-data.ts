@@ -1,5 +1,12 @@
 /** The input of the `streams` suite, and the comparison of an output topic with the results computed from that input. */
-import { compatibilityPartitioner, Consumer, FetchIsolationLevels, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
+import {
+  compatibilityPartitioner,
+  Consumer,
+  FetchIsolationLevels,
+  Producer,
+  stringDeserializers,
+  stringSerializers,
+} from '@platformatic/kafka'
 import { type KafkaServer } from '../../kafka/java.ts'
 import { createTopic } from '../../kafka/topics.ts'
 

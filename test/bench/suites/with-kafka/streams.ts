@@ -96,7 +96,9 @@ export function streams(options: {
       for (const server of [ours, theirs]) if (server) await writeInput(server, input, works)
       const rows: Row[] = []
       for (const topology of selected)
-        rows.push(...(await compare(topology, { ours, theirs, input, stateDir, pairCount, isQuick })))
+        rows.push(
+          ...(await compare(topology, { ours, theirs, input, stateDir, pairCount, isQuick })),
+        )
       return rows
     } finally {
       await Promise.all([ours.close(), theirs?.close()])
@@ -161,7 +163,10 @@ function rowsOf(
   })
   if (theirs === undefined) return rows
   const value = 100 * median(theirs.map(({ compilerShare }) => compilerShare))
-  return [...rows, { name: `streams: ${name}, the JVM's compile time`, unit: '% of CPU time', value }]
+  return [
+    ...rows,
+    { name: `streams: ${name}, the JVM's compile time`, unit: '% of CPU time', value },
+  ]
 }
 
 /** A process that runs one topology on request, each time under a new application ID, and so is warmed up only once. */
@@ -206,7 +211,8 @@ class Application {
   async #run(id: string, extent: 'part' | 'all'): Promise<Figures> {
     await createTopic(this.#server, id, { flush: 'interval' })
     const line = await this.#request(`${id} ${extent}`)
-    if (line === undefined) throw new Error(`${id} has failed, or timed out after ${limitSeconds} s`)
+    if (line === undefined)
+      throw new Error(`${id} has failed, or timed out after ${limitSeconds} s`)
     const [rate = NaN, cpuMicros = NaN, peakMib = NaN, compilerShare = 0] = line
       .split(' ')
       .map(Number)

@@ -166,7 +166,10 @@ export class StoreFill {
         const bytes = bytesRecordOf(record)
         const nowMs = this.#context.wallMs()
         for (const each of this.#replayed)
-          each.ms = Math.max(each.ms, this.#task.eventTimeOf(topic.name, bytes, nowMs, each.time))
+          each.ms = Math.max(
+            each.ms,
+            this.#task.eventTimeOf(topic.name, bytes, () => nowMs, each.time),
+          )
         this.#process(bytes, record)
         await this.#advanceTo(record.offset + 1)
       }

@@ -45,11 +45,9 @@ export function batchBytesOf({
   value,
   headers,
 }: Pick<BytesRecord, 'key' | 'value' | 'headers'>): number {
-  const headerBytes = headers.reduce(
-    (sum, header) => sum + 3 * header.name.length + (header.value?.length ?? 0) + 10,
-    0,
-  )
-  return (key?.length ?? 0) + (value?.length ?? 0) + headerBytes + batchOverheadBytes
+  let bytes = (key?.length ?? 0) + (value?.length ?? 0) + batchOverheadBytes
+  for (const header of headers) bytes += 3 * header.name.length + (header.value?.length ?? 0) + 10
+  return bytes
 }
 
 /** Throws if the topic would reject the record, so that its operator fails and `onError` can skip it. */

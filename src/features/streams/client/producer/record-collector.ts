@@ -93,21 +93,10 @@ export class RecordCollector {
     let run = runs.at(-1)
     if (run === undefined || (key !== undefined && run.jsonKeyStart !== jsonKeyStart))
       runs.push((run = { jsonKeyStart, records: [] }))
-    const { records } = run
     if (this.#holdsOutput)
       this.#heldBytes += (key?.length ?? 0) + (value?.length ?? 0) + rowOverheadBytes
     else this.#pendingCount += 1
-    // Nearly all records take the first branch, which avoids the object spreads.
-    if (timestampMs !== undefined && headers !== undefined && partition === undefined)
-      records.push({ key, value, timestampMs, headers })
-    else
-      records.push({
-        key,
-        value,
-        ...(timestampMs !== undefined && { timestampMs }),
-        ...(headers !== undefined && { headers }),
-        ...(partition !== undefined && { partition }),
-      })
+    run.records.push({ key, value, timestampMs, headers, partition })
   }
 
   /** Adds a dead-letter record. If it is too large for its topic, every send and flush rejects until `discard`. */

@@ -44,6 +44,8 @@ export class DiskRows implements StoredRows {
   #changes = new ByteMap()
   /** The committed rows that were read or changed. */
   #cached = new ByteMap()
+  /** True while `#cached` has every row of the database, so that a new key needs no read. */
+  #isAllCached = false
   #pageKeys: readonly Uint8Array[] = []
   readonly #bucketStartsMs = new Set<number>()
 
@@ -64,7 +66,7 @@ export class DiskRows implements StoredRows {
 
   get(key: Uint8Array): Uint8Array | undefined {
     const value = this.#changes.get(key) ?? this.#cached.get(key)
-    if (value === undefined) return this.#read(key)
+    if (value === undefined) return this.#isAllCached ? undefined : this.#read(key)
     if (value.length > 0) return value
     return (this.#changes.markOf(key) ?? this.#cached.markOf(key)) === deleted ? undefined : value
   }
@@ -89,6 +91,12 @@ export class DiskRows implements StoredRows {
       }
     }
     return { keys, next: undefined }
+  }
+
+  /** Call it once restoration has finished. A store that starts empty reads nothing until its cache is first cleared. */
+  async checkEmpty(): Promise<void> {
+    const cursor = this.snapshot()
+    this.#isAllCached = (await cursor.next(1).finally(async () => cursor.close())).length === 0
   }
 
   pageKeys(): Iterable<Uint8Array> {
@@ -165,6 +173,7 @@ export class DiskRows implements StoredRows {
 
   /** Evicts all committed rows from memory. They must all have been written. */
   clearCache(): void {
+    this.#isAllCached = false
     this.#cached = new ByteMap()
   }
 

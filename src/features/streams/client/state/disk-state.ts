@@ -184,6 +184,7 @@ class DiskState implements TaskState {
 
   async prepare(): Promise<void> {
     for (const [store, rows] of this.#rowsByStore) {
+      await rows.checkEmpty()
       if (store.isOrdered) await rows.loadPageKeys()
       if (store.listsBuckets === true) await rows.loadBucketStarts()
     }

@@ -102,7 +102,7 @@ export class StreamTask {
     const eventTimeOf = (
       { source, bytes }: NextRecord,
       own = time.plan?.primaryTimeOf(source.topic.name),
-    ): number => this.task.eventTimeOf(source.topic.name, bytes, context.wallMs(), own)
+    ): number => this.task.eventTimeOf(source.topic.name, bytes, context.wallMs, own)
     const onError = this.#handleTimerFailure.bind(this)
     const hooks = { eventTimeOf, onError }
     const watermarks =
@@ -186,7 +186,14 @@ export class StreamTask {
     if (sink === undefined) {
       const topic = plan.fullNameOf(record.topic)
       const progress = this.#watermarks?.writerOf(record.topic)
-      sink = { topic, limits: plan.limits.get(topic), progress, wasChosen: false }
+      sink = {
+        topic,
+        limits: plan.limits.get(topic),
+        progress,
+        wasChosen: false,
+        keySerde: undefined,
+        jsonKeyStart: undefined,
+      }
       this.#sinks.set(record.topic, sink)
     }
     if (record.isChosen === true && !sink.wasChosen) {
@@ -194,11 +201,15 @@ export class StreamTask {
       for (const { operator, cause } of time.plan?.gapsOfChoice(record.topic) ?? [])
         this.#discards.explain(operator, cause)
     }
+    if (record.serdes.key !== sink.keySerde) {
+      sink.keySerde = record.serdes.key
+      sink.jsonKeyStart = jsonStartOf(sink.keySerde)
+    }
     const { key, value, timestampMs, partition } = record
     const headers = sink.progress?.stamp(record) ?? record.headers
     const output = { topic: sink.topic, key, value, timestampMs, headers, partition }
     checkLimits(output, sink, this.#latestMs, clock)
-    collector.add(output, key && jsonStartOf(record.serdes.key))
+    collector.add(output, key && sink.jsonKeyStart)
   }
 
   /** Writes tombstones for the rows that had expired at the last commit. */
@@ -519,4 +530,7 @@ interface SinkTopic {
   readonly limits: TopicLimits | undefined
   readonly progress: Pick<ProgressWriter, 'stamp'> | undefined
   wasChosen: boolean
+  /** Of the last record. Several sinks may write to the topic. */
+  keySerde: object | undefined
+  jsonKeyStart: number | undefined
 }

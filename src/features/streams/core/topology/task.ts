@@ -158,20 +158,20 @@ export class Task {
 
   /**
    * Returns a record's event time, or -1 if it has none that may move a watermark: the time is too far ahead, or the
-   * timestamp extractor fails or has no value to read.
+   * timestamp extractor fails or has no value to read. `nowMs` is called only if the last known time does not decide that.
    */
-  eventTimeOf(topic: string, record: BytesRecord, nowMs: number, time?: TopicTime): number {
-    this.#updateWallClock(nowMs)
+  eventTimeOf(topic: string, record: BytesRecord, nowMs: () => number, time?: TopicTime): number {
     const timeOf = time === undefined ? this.#timestampExtractors.get(topic) : time.timeOf
     const timestampMs = timeOf?.(record) ?? record.timestampMs
+    if (this.#isTooFarAhead(timestampMs)) this.#updateWallClock(nowMs())
     return this.#isTooFarAhead(timestampMs) ? -1 : timestampMs
   }
 
   #isTooFarAhead(timestampMs: number): boolean {
-    return timestampMs > this.#presentMs + aheadMsMax
+    return timestampMs > this.#presentMs() + aheadMsMax
   }
 
-  get #presentMs(): number {
+  #presentMs(): number {
     return Math.max(this.#time.nowMs, this.#options.presentMs ?? 0)
   }
 
@@ -360,7 +360,7 @@ export class Task {
       missesOf: this.#options.missesOf,
       isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),
       isFuture: (timestampMs) =>
-        this.#options.timePlan !== undefined && timestampMs > this.#presentMs,
+        this.#options.timePlan !== undefined && timestampMs > this.#presentMs(),
       isAheadOfStamp: (timestampMs) =>
         clock !== undefined && clock.stampMs >= 0 && timestampMs > clock.stampMs,
       partition: this.#options.partition,

@@ -83,7 +83,7 @@ function checking<T>(inner: Serde<T>): Serde<T> {
   if (write !== undefined)
     withTextWriter((value) => {
       const text = write(value)
-      check(value, () => utf8(text))
+      check(value, () => serialize(value))
       return text
     }, serde)
   registerWrapper(serde, inner, checking)
@@ -115,6 +115,11 @@ const anyKeySerde = withFormat<unknown>(
     deserialize: (bytes = new Uint8Array(0)): unknown =>
       bytes[0] === jsonKeyMark ? JSON.parse(textOf(bytes.subarray(1))) : textOf(bytes),
   }),
+)
+
+withTextWriter(
+  (key) => (typeof key === 'string' && key.isWellFormed() ? key : undefined),
+  anyKeySerde,
 )
 
 /** Returns the serde with which keys are stored or repartitioned. */

@@ -1,26 +1,27 @@
 /** A serde for complete records (timestamp, key, value and headers), used by the stores that buffer records. */
-import { ByteReader, ByteWriter } from '../../../../../base/bytes.ts'
+import { ByteReader, type ByteWriter } from '../../../../../base/bytes.ts'
 import { defensiveSerde } from '../../../../../base/deep-copy.ts'
 import { type Serde } from '../../../../../base/serde.ts'
 import { type RecordHeader, type StreamRecord } from '../record.ts'
+import { writtenBytes } from '../stores/row-writer.ts'
 
 export function recordSerde<K, V>(
   keySerde: Serde<K>,
   valueSerde: Serde<V>,
 ): Serde<StreamRecord<K, V>> {
   const [key, value] = [defensiveSerde(keySerde), defensiveSerde(valueSerde)]
+  const write = (writer: ByteWriter, record: StreamRecord<K, V>): void => {
+    writer.int64(record.timestampMs)
+    writeOptional(writer, record.key === undefined ? undefined : key.serialize(record.key))
+    writeOptional(writer, record.value === undefined ? undefined : value.serialize(record.value))
+    writer.varint(record.headers.length)
+    for (const header of record.headers) {
+      writer.text(header.name)
+      writeOptional(writer, header.value)
+    }
+  }
   return {
-    serialize: (record) => {
-      const writer = new ByteWriter(64).int64(record.timestampMs)
-      writeOptional(writer, record.key === undefined ? undefined : key.serialize(record.key))
-      writeOptional(writer, record.value === undefined ? undefined : value.serialize(record.value))
-      writer.varint(record.headers.length)
-      for (const header of record.headers) {
-        writer.text(header.name)
-        writeOptional(writer, header.value)
-      }
-      return writer.finish()
-    },
+    serialize: (record) => writtenBytes(record, write),
     deserialize: (bytes) => {
       const reader = new ByteReader(bytes ?? new Uint8Array(0))
       const timestampMs = reader.int64()

@@ -176,7 +176,7 @@ export function writeTopic<K, V>(
         emit({
           topic: topic.name,
           serdes: topic,
-          key: own === undefined ? undefined : topic.key.serialize(own),
+          key: own === undefined ? undefined : shortLivedBytesOf(topic.key, own),
           value:
             value === undefined ? undefined : shortLivedBytesOf(topic.value, value as Present<V>),
           timestampMs,

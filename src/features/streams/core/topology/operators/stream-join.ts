@@ -25,10 +25,11 @@ import {
 import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
+import { writtenBytes } from '../stores/row-writer.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { TimeRows, storedKeySerde, type StoreBacking } from '../stores/time-rows.ts'
 import { requireSync } from '../topology-error.ts'
-import { ByteReader, ByteWriter } from '../../../../../base/bytes.ts'
+import { ByteReader, type ByteWriter } from '../../../../../base/bytes.ts'
 
 export interface JoinWindow {
   readonly beforeMs: number
@@ -252,15 +253,14 @@ function emitUnmatched<K, V, VO, V2>(
 }
 
 function listSerde<V>(value: Serde<V>): Serde<V[]> {
+  const write = (writer: ByteWriter, values: readonly V[]): void => {
+    for (const item of values) {
+      const bytes = value.serialize(item) ?? new Uint8Array(0)
+      writer.varint(bytes.length).bytes(bytes)
+    }
+  }
   return {
-    serialize: (values) => {
-      const writer = new ByteWriter(64)
-      for (const item of values) {
-        const bytes = value.serialize(item) ?? new Uint8Array(0)
-        writer.varint(bytes.length).bytes(bytes)
-      }
-      return writer.finish()
-    },
+    serialize: (values) => writtenBytes(values, write),
     deserialize: (bytes) => {
       const reader = new ByteReader(bytes ?? new Uint8Array(0))
       const values: V[] = []

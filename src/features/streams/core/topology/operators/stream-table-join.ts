@@ -57,10 +57,8 @@ export function joinStreamTable<K, V, KT, VT, V2>(
           context.drop('their table has only a newer row', record, {})
         return
       }
-      forwardJoined(requireSync(join.joiner(value, row?.value, copyOf(key))))
-      function forwardJoined(joined: V2): void {
-        context.forward({ key, value: joined, timestampMs, headers })
-      }
+      const joined = requireSync(join.joiner(value, row?.value, copyOf(key)))
+      context.forward({ key, value: joined, timestampMs, headers })
     }
     const { watermark } = context
     const graceMs = buffer?.graceMs ?? 0

@@ -14,6 +14,7 @@ import {
 import { textOf, utf8 } from '../../../../../base/bytes.ts'
 import { defensiveSerde } from '../../../../../base/deep-copy.ts'
 import { type Serde } from '../../../../../base/serde.ts'
+import { Slab } from '../../../../../base/slab.ts'
 import { type GraphNode } from '../graph.ts'
 import { type StreamRecord } from '../record.ts'
 import { bytesFromText, textFromBytes } from '../stores/sort-key.ts'
@@ -24,6 +25,7 @@ type Stored = readonly [unknown, unknown, number, readonly (readonly [string, st
 
 /** Deeper data is assumed to be cyclic. */
 const depthMax = 100
+const encoder = new TextEncoder()
 const notPlain = new TypeError('the value is not plain data')
 /** This layer has no Node.js types. Only a runtime that has the class can have stored one of its instances. */
 const runtime = globalThis as {
@@ -31,6 +33,8 @@ const runtime = globalThis as {
 }
 
 export class HeldRecordCodec {
+  /** Dedicated, so that the records that share a buffer also leave at about the same time. */
+  readonly #slab = new Slab()
   readonly #isChange: boolean
   readonly #key: Serde<unknown> | undefined
   readonly #value: Serde<unknown> | undefined
@@ -58,7 +62,9 @@ export class HeldRecordCodec {
           each.value === undefined ? null : textFromBytes(each.value),
         ]),
       ]
-      return utf8(JSON.stringify(stored))
+      const text = JSON.stringify(stored)
+      const bytes = this.#slab.take(text.length)
+      return encoder.encodeInto(text, bytes).read === text.length ? bytes : utf8(text)
     } catch {
       return undefined
     }

@@ -5,10 +5,11 @@
  * written after all other rows, and stored entries are deleted only once a committed cursor has passed them.
  */
 import { present } from '../../../../../base/assert.ts'
-import { ByteReader, ByteWriter, concatBytes } from '../../../../../base/bytes.ts'
+import { ByteReader, type ByteWriter, concatBytes } from '../../../../../base/bytes.ts'
 import { type Serde } from '../../../../../base/serde.ts'
 import { readOptional, writeOptional } from '../operators/record-serde.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
+import { writeSortKey, writtenBytes } from '../stores/row-writer.ts'
 import { type Rows } from '../stores/rows.ts'
 import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/sort-key.ts'
 import { type StoreSpec } from '../stores/store.ts'
@@ -59,6 +60,8 @@ export class LaneQueue {
   readonly #unstored = new Heap<Queued>(isBefore)
   /** By store and row, oldest first. */
   readonly #undos = new Map<string, Map<string, Undo[]>>()
+  /** The number of parts of each stored entry that has any, by its sort key. */
+  readonly #partCounts = new Map<string, number>()
   readonly #lane: string
   #head: Queued | undefined
   #storedHead: Queued | undefined
@@ -78,6 +81,8 @@ export class LaneQueue {
       cursor === undefined ? { sortMs: 0, sequence: 0 } : positionOf(textFromBytes(cursor))
     this.#sequence = sequence === undefined ? 0 : timeOfSortKey(textFromBytes(sequence))
     this.#flushed = { cursor: this.#cursor, sequence: this.#sequence }
+    for (const { sortKey, value } of stored.range(this.#lane, `${this.#lane}\xff`))
+      if (value.partCount > 0) this.#partCounts.set(sortKey, value.partCount)
     this.#storedHead = this.#storedAfter(this.#cursor)
     this.#head = this.#storedHead
     for (const entry of this.storedEntries()) this.#track(entry)
@@ -143,9 +148,11 @@ export class LaneQueue {
   /** Deletes the removed entries. Call it once the last flush has been committed. */
   purge(): void {
     const end = `${this.#sortKeyOf(this.#flushed.cursor)}\0`
-    for (const { sortKey, value } of this.#stored.range(this.#lane, end)) {
-      this.#stored.delete(sortKey)
-      for (let at = 0; at < value.partCount; at++) this.#rows.put(partKeyOf(sortKey, at), undefined)
+    this.#stored.deleteRange(this.#lane, end)
+    for (const [sortKey, partCount] of this.#partCounts) {
+      if (sortKey >= end) continue
+      this.#partCounts.delete(sortKey)
+      for (let at = 0; at < partCount; at++) this.#rows.put(partKeyOf(sortKey, at), undefined)
     }
   }
 
@@ -159,6 +166,7 @@ export class LaneQueue {
         partKeyOf(sortKey, at),
         entry.row?.subarray(at * partBytesMax, (at + 1) * partBytesMax),
       )
+    if (partCount > 0) this.#partCounts.set(sortKey, partCount)
     this.#stored.set(sortKey, {
       entry: partCount === 0 ? entry : { ...entry, row: undefined },
       partCount,
@@ -196,7 +204,10 @@ export class LaneQueue {
   #untrack({ store, rowId, row }: Entry): void {
     if (this.#head === undefined) this.tailMs = -1
     this.bytes -= (row?.length ?? 0) + waitingOverheadBytes
-    if (store === '') this.recordCount--
+    if (store === '') {
+      this.recordCount--
+      return
+    }
     const byRow = this.#undos.get(store)
     const undos = byRow?.get(rowId)
     if (undos?.length === 1) byRow?.delete(rowId)
@@ -254,14 +265,17 @@ function earlierOf(one: Queued | undefined, other: Queued | undefined): Queued |
   return one === undefined || (other !== undefined && isBefore(other, one)) ? other : one
 }
 
+function writeEntry(writer: ByteWriter, { entry, partCount }: StoredEntry): void {
+  const { store, rowId, row, stampMs, watermarkMs, fromMs = 0, toMs = 0 } = entry
+  writeSortKey(writer.text(store), rowId)
+  writer.varint(Math.floor(stampMs)).varint(Math.floor(watermarkMs))
+  writer.varint(Math.floor(fromMs)).varint(Math.floor(toMs))
+  writeOptional(writer, row)
+  writer.varint(partCount)
+}
+
 const entrySerde: Serde<StoredEntry> = {
-  serialize: ({ entry, partCount }) => {
-    const { store, rowId, row, stampMs, watermarkMs, fromMs = 0, toMs = 0 } = entry
-    const writer = new ByteWriter(64).text(store).varint(rowId.length).bytes(bytesFromText(rowId))
-    for (const ms of [stampMs, watermarkMs, fromMs, toMs]) writer.varint(Math.floor(ms))
-    writeOptional(writer, row)
-    return writer.varint(partCount).finish()
-  },
+  serialize: (stored) => writtenBytes(stored, writeEntry),
   deserialize: (bytes = new Uint8Array(0)) => {
     const reader = new ByteReader(bytes)
     const store = reader.text()

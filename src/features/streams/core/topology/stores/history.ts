@@ -84,6 +84,8 @@ export function newSegment<V>(before: V | undefined, beforeMs: number): Segment<
 export class History<V> {
   /** A row that is neither stored nor in the history may have existed before this time. */
   deletedMs: number
+  /** At least the `afterMs` with which any of the present segments was added. */
+  addedMs = -1
   /** All changes within this much event time are kept. */
   keepsMs = 0
   /** True if the timestamps of a row's changes give their order, instead of their arrival. */
@@ -140,6 +142,7 @@ export class History<V> {
     for (const segment of added) {
       segment.sequence = this.#sequence
       segments.push(segment)
+      this.addedMs = Math.max(this.addedMs, segment.afterMs)
     }
     if (segments.length === 0) this.#segments.delete(id)
     else this.#segments.set(id, segments)
@@ -215,6 +218,7 @@ export class History<V> {
     const isKept = ({ afterMs, sequence }: Segment<V>): boolean =>
       afterMs > nowMs - this.keepsMs || (sequence > fromSequence && afterMs > nowMs - this.ageMsMax)
     let keptCount = 0
+    this.addedMs = -1
     for (const [id, segments] of this.#segments) {
       const at = this.deferred.has(id) ? 0 : segments.findIndex(isKept)
       for (const segment of segments.splice(0, at === -1 ? Infinity : at)) {
@@ -222,6 +226,7 @@ export class History<V> {
         this.#discard(segment)
       }
       keptCount += segments.length
+      for (const { afterMs } of segments) this.addedMs = Math.max(this.addedMs, afterMs)
       if (segments.length > 0) continue
       this.#segments.delete(id)
       this.#changed.delete(id)

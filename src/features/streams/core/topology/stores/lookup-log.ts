@@ -6,6 +6,7 @@
  */
 import { entryOf, hashOf } from '../offset-metadata.ts'
 import { type StreamRecord } from '../record.ts'
+import { type KeyId, KeyMap } from './key-map.ts'
 
 /** Per generation. */
 const keyCountMax = 10_000
@@ -19,8 +20,8 @@ export class LookupLog {
   readonly future = new Map<string, number>()
   futureMs = -1
   #forgottenMs = -1
-  #current = new Map<unknown, number>()
-  #previous = new Map<unknown, number>()
+  #current = new KeyMap<number>()
+  #previous = new KeyMap<number>()
   readonly #rowDelayMs: number
   readonly #onLateRow: (row: StreamRecord<unknown, unknown>) => void
 
@@ -39,23 +40,23 @@ export class LookupLog {
       this.#addFuture(hash, Number(ms))
   }
 
-  add(id: unknown, lookup: { readonly timeMs: number; readonly isFuture: boolean }): void {
+  add(id: KeyId, lookup: { readonly timeMs: number; readonly isFuture: boolean }): void {
     const { timeMs } = lookup
     if (lookup.isFuture) {
       this.#addFuture(hashOf(String(id)), timeMs)
       return
     }
-    if (timeMs > this.latestMs) this.latestMs = timeMs
-    if (timeMs <= (this.#current.get(id) ?? -1)) return
+    if (timeMs >= this.latestMs) this.latestMs = timeMs
+    else if (timeMs <= (this.#current.get(id) ?? -1)) return
     this.#current.set(id, timeMs)
     if (this.#current.size < keyCountMax) return
     for (const ms of this.#previous.values()) if (ms > this.#forgottenMs) this.#forgottenMs = ms
     this.#previous = this.#current
-    this.#current = new Map()
+    this.#current = new KeyMap()
   }
 
   /** Call it for each write to the table. Reference data has the time 0, and is never late. */
-  check(id: unknown, key: unknown, value: unknown, timestampMs: number): void {
+  check(id: KeyId, key: unknown, value: unknown, timestampMs: number): void {
     const dueMs = timestampMs + this.#rowDelayMs
     if (timestampMs === 0 || dueMs > Math.max(this.latestMs, this.futureMs)) return
     const lookupMs = Math.max(this.#current.get(id) ?? -1, this.#previous.get(id) ?? -1)

@@ -9,10 +9,11 @@
  * - A row may therefore contain stale entries at or after the key of the next row. They are ignored, and the row is
  *   rewritten without them before that next row is deleted.
  */
-import { ByteReader, ByteWriter, concatBytes } from '../../../../../base/bytes.ts'
+import { ByteReader, concatBytes } from '../../../../../base/bytes.ts'
 import { type Serde } from '../../../../../base/serde.ts'
 import { bytesFromText, textFromBytes } from './sort-key.ts'
 import { type StoreBacking } from './time-rows.ts'
+import { writeSortKey, writtenBytes } from './row-writer.ts'
 import { RowSerializationError } from './rows.ts'
 
 const entriesMax = 64 // keeps a page of small entries near 1 KB, since any change rewrites the page
@@ -57,6 +58,8 @@ export class OrderedRows<T> {
   /** The keys of emptied pages whose rows have not been deleted yet. */
   #emptied: string[] = []
   #loadedPageCount = 0
+  /** The last result of `#pageAt`. Most stores are read and written in order. */
+  #lastPageAt = 0
 
   constructor(open: StoreBacking, value: Serde<T>) {
     this.#open = open
@@ -81,7 +84,10 @@ export class OrderedRows<T> {
     const { sortKeys, values } = this.#read(pageAt)
     const at = lowerBound(sortKeys, sortKey)
     if (sortKeys[at] === sortKey) values[at] = value
-    else {
+    else if (at === sortKeys.length) {
+      sortKeys.push(sortKey)
+      values.push(value)
+    } else {
       sortKeys.splice(at, 0, sortKey)
       values.splice(at, 0, value)
     }
@@ -98,7 +104,30 @@ export class OrderedRows<T> {
     values.splice(at, 1)
     const page = this.#page(pageAt)
     this.#markDirty(page)
-    if (sortKeys.length > 0 || page.low === '') return
+    if (sortKeys.length === 0 && page.low !== '') this.#removePage(pageAt)
+  }
+
+  /** Deletes the entries from `from` (inclusive) to `to` (exclusive). It does not load the pages that lie within. */
+  deleteRange(from: string, to: string): void {
+    for (let pageAt = this.#pageAt(from); (this.#pages[pageAt]?.low ?? to) < to;) {
+      const page = this.#page(pageAt)
+      const end = this.#pages[pageAt + 1]?.low
+      let isEmptied = page.low > from && end !== undefined && end <= to
+      if (!isEmptied) {
+        const { sortKeys, values } = this.#read(pageAt)
+        const at = lowerBound(sortKeys, from)
+        const count = sortKeys.splice(at, lowerBound(sortKeys, to) - at).length
+        values.splice(at, count)
+        if (count > 0) this.#markDirty(page)
+        isEmptied = count > 0 && sortKeys.length === 0 && page.low !== ''
+      }
+      if (isEmptied) this.#removePage(pageAt)
+      else pageAt++
+    }
+  }
+
+  #removePage(pageAt: number): void {
+    const page = this.#page(pageAt)
     this.#read(pageAt - 1) // the previous page takes over the range, so its stale entries must be removed
     this.#pages.splice(pageAt, 1)
     page.isDirty = false
@@ -221,6 +250,10 @@ export class OrderedRows<T> {
 
   /** Returns the index of the page whose range contains the sort key. */
   #pageAt(sortKey: string): number {
+    const last = this.#pages[this.#lastPageAt]
+    const next = this.#pages[this.#lastPageAt + 1]
+    if (last !== undefined && last.low <= sortKey && (next === undefined || sortKey < next.low))
+      return this.#lastPageAt
     let low = 0
     let high = this.#pages.length
     while (low < high) {
@@ -228,6 +261,7 @@ export class OrderedRows<T> {
       if (this.#page(middle).low <= sortKey) low = middle + 1
       else high = middle
     }
+    this.#lastPageAt = low - 1
     return low - 1
   }
 
@@ -253,16 +287,17 @@ function keyOf(low: string): Uint8Array {
 /** Serializes a page. Returns undefined for an empty page, which has no row. */
 function encode<T>({ sortKeys, values }: PageContent<T>, serde: Serde<T>): Uint8Array | undefined {
   if (sortKeys.length === 0) return undefined
-  const writer = new ByteWriter(1024)
   try {
-    sortKeys.forEach((sortKey, at) => {
-      const bytes = serde.serialize(values[at] as T) ?? new Uint8Array(0) // both arrays have the same length
-      writer.varint(sortKey.length).bytes(bytesFromText(sortKey)).varint(bytes.length).bytes(bytes)
+    return writtenBytes(sortKeys, (writer) => {
+      sortKeys.forEach((sortKey, at) => {
+        const bytes = serde.serialize(values[at] as T) ?? new Uint8Array(0) // both arrays have the same length
+        writeSortKey(writer, sortKey)
+        writer.varint(bytes.length).bytes(bytes)
+      })
     })
   } catch (cause) {
     throw new RowSerializationError(cause)
   }
-  return writer.finish()
 }
 
 function decode<T>(bytes: Uint8Array | undefined, serde: Serde<T>): PageContent<T> {

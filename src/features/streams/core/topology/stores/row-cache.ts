@@ -6,6 +6,7 @@
 import { concatBytes } from '../../../../../base/bytes.ts'
 import { copyOf } from '../../../../../base/deep-copy.ts'
 import { isReadOnlySerde, type Serde } from '../../../../../base/serde.ts'
+import { type KeyId, KeyMap } from './key-map.ts'
 import { textFromBytes } from './sort-key.ts'
 import { RowSerializationError, type Rows } from './rows.ts'
 
@@ -30,11 +31,11 @@ export class RowCache<K, T> {
   readonly #rowsMax: number
   readonly #checksEachWrite: boolean
   readonly #beforeEviction: (() => void) | undefined
-  #young = new Map<unknown, CachedRow<K, T>>()
-  #old = new Map<unknown, CachedRow<K, T>>()
+  #young = new KeyMap<CachedRow<K, T> | undefined>()
+  #old = new KeyMap<CachedRow<K, T> | undefined>()
   #dirty: CachedRow<K, T>[] = []
   /**
-   * The key of the last `get`, and its row while it is cached. Most rows are written right after they are read, so this
+   * The key of the last `get`, and its row while it is cached. Most rows are used again right after they are read, so this
    * saves a second lookup.
    */
   #lastKey: K | undefined
@@ -66,6 +67,8 @@ export class RowCache<K, T> {
 
   /** Returns the row's content. The caller may modify it in place, but must then call `put`. */
   get(key: K): T | undefined {
+    // An object may have been modified since.
+    if (typeof key !== 'object' && key === this.#lastKey && this.#last) return this.#last.content
     const id = identityOf(this.#key, key)
     let row = this.#young.get(id)
     if (row === undefined) {
@@ -115,8 +118,8 @@ export class RowCache<K, T> {
     } catch (error) {
       const rejected = this.#dirty[at] as CachedRow<K, T>
       const id = identityOf(this.#key, rejected.key)
-      this.#young.delete(id)
-      this.#old.delete(id)
+      this.#young.set(id, undefined)
+      this.#old.set(id, undefined)
       this.#last = undefined
       this.#dirty = this.#dirty.slice(at + 1)
       throw error
@@ -126,8 +129,9 @@ export class RowCache<K, T> {
   }
 
   #clear(): void {
-    this.#young.clear()
-    this.#old.clear()
+    if (this.size === 0) return
+    this.#young = new KeyMap()
+    this.#old = new KeyMap()
     this.#last = undefined
   }
 
@@ -158,12 +162,12 @@ export class RowCache<K, T> {
     this.#rows.put(this.#keyBytes(row.key), bytes)
   }
 
-  #insert(id: unknown, row: CachedRow<K, T>): void {
+  #insert(id: KeyId, row: CachedRow<K, T>): void {
     if (this.#rowsMax > 0 && this.#young.size >= this.#rowsMax / 2) {
       this.#beforeEviction?.()
       this.flush()
       this.#old = this.#young
-      this.#young = new Map()
+      this.#young = new KeyMap()
       this.#last = undefined
     }
     this.#young.set(id, row)
@@ -181,8 +185,8 @@ export function bytesOf<K>(serde: Serde<K>, key: K): Uint8Array {
   return serde.serialize(isShared ? key : copyOf(key)) ?? new Uint8Array(0)
 }
 
-/** Maps equal keys to the same `Map` key: a string or number is used as is, and any other key is serialized. */
-export function identityOf<K>(serde: Serde<K>, key: K): unknown {
+/** Maps equal keys to the same map key: a string or number is used as is, and any other key is serialized. */
+export function identityOf<K>(serde: Serde<K>, key: K): KeyId {
   if (typeof key === 'string' || typeof key === 'number') return key
   return textFromBytes(bytesOf(serde, key))
 }

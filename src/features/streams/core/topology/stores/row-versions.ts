@@ -81,6 +81,9 @@ export class RowVersions<V> {
    * the timestamp of the stored row, or -1.
    */
   rowAt(key: unknown, timeMs: number, visible: Row<V>, storedMs: number): Row<V> | 'forgotten' {
+    // A record that is in order has nothing to undo.
+    if (visible !== undefined && timeMs >= this.#history.addedMs)
+      return visible.timestampMs <= timeMs ? visible : 'forgotten'
     const writes = this.#history.segmentsOf(rowIdOf(key))
     let row = visible
     let rowMs = storedMs

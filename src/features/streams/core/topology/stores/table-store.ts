@@ -68,10 +68,11 @@ export class TableStore<K, V> {
     const undo = past?.find(this.#idOf(key))
     const row = undo === undefined ? this.#cache.get(key) : undo.row && this.#codec.read(undo.row)
     const { history, lookup } = this
-    lookup?.log.add(identityOf(this.#key, key), lookup)
-    if (!history || !lookup) return this.#copied(row)
+    if (lookup === undefined) return this.#copied(row)
     const id = identityOf(this.#key, key)
-    const stored = this.#cache.get(key)
+    lookup.log.add(id, lookup)
+    if (history === undefined) return this.#copied(row)
+    const stored = undo === undefined ? row : this.#cache.get(key)
     const storedMs = stored?.timestampMs ?? -1
     // A reorder buffer hides writes by their stamps, which for a record from the future are below its time.
     let found = history.rowAt(id, lookup.timeMs, stored, storedMs)

@@ -4,11 +4,12 @@
  * buckets are dropped as a unit, like segments in Kafka Streams.
  */
 import { sortingFields } from '../../../../../base/json-key.ts'
-import { ByteReader, ByteWriter } from '../../../../../base/bytes.ts'
+import { ByteReader, type ByteWriter } from '../../../../../base/bytes.ts'
 import { defensiveSerde } from '../../../../../base/deep-copy.ts'
 import { type Serde } from '../../../../../base/serde.ts'
 import { bytesFromText, timeOfSortKey, timeSortKey, textFromBytes } from './sort-key.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
+import { writtenBytes } from './row-writer.ts'
 import { type Rows } from './rows.ts'
 import { type UndoLog } from './undo-log.ts'
 
@@ -58,6 +59,8 @@ export class TimeRows<K, V> {
   readonly #buckets = new Map<number, Bucket<K, V>>()
   /** The buckets used since the last flush. Tracking them avoids iterating over all buckets. */
   readonly #used = new Set<Bucket<K, V>>()
+  /** The one of them that was used last. */
+  #lastUsed: Bucket<K, V> | undefined
   #rowCount = 0
   #lowestBucket = 0
   /** An upper bound on the bucket number of any entry. */
@@ -216,6 +219,7 @@ export class TimeRows<K, V> {
       bucket.countedSize = bucket.cache.size
     }
     this.#used.clear()
+    this.#lastUsed = undefined
     if (this.#rowCount > this.#backing.rowsMax) this.#evictOldBuckets()
     if (!this.#hasNewerTime) return
     this.#hasNewerTime = false
@@ -302,10 +306,12 @@ export class TimeRows<K, V> {
     if (bucket === undefined) return
     this.#buckets.delete(at)
     this.#used.delete(bucket)
+    this.#lastUsed = undefined
     this.#rowCount -= bucket.countedSize
   }
 
   #bucket(at: number): RowCache<K, TimeEntry<V>[]> {
+    if (this.#lastUsed?.at === at) return this.#lastUsed.cache
     let bucket = this.#buckets.get(at)
     if (bucket === undefined) {
       const { rows, rowsMax, checksEachWrite } = this.#backing
@@ -327,6 +333,7 @@ export class TimeRows<K, V> {
       this.#buckets.set(at, bucket)
     }
     this.#used.add(bucket)
+    this.#lastUsed = bucket
     return bucket.cache
   }
 
@@ -369,17 +376,16 @@ function countUpTo(numbers: readonly number[], max: number): number {
 
 function entriesCodec<V>(serde: Serde<V>): RowCodec<TimeEntry<V>[]> {
   const value = defensiveSerde(serde)
+  const write = (writer: ByteWriter, row: readonly TimeEntry<V>[]): void => {
+    for (const entry of row) {
+      const bytes = entry.value === undefined ? undefined : value.serialize(entry.value)
+      writer.int64(entry.timeMs).int64(entry.secondaryMs)
+      writer.varint(bytes === undefined ? -1 : bytes.length)
+      if (bytes !== undefined) writer.bytes(bytes)
+    }
+  }
   return {
-    write: (row) => {
-      const writer = new ByteWriter(64)
-      for (const entry of row) {
-        const bytes = entry.value === undefined ? undefined : value.serialize(entry.value)
-        writer.int64(entry.timeMs).int64(entry.secondaryMs)
-        writer.varint(bytes === undefined ? -1 : bytes.length)
-        if (bytes !== undefined) writer.bytes(bytes)
-      }
-      return writer.finish()
-    },
+    write: (row) => writtenBytes(row, write),
     read: (bytes) => {
       const reader = new ByteReader(bytes)
       const row: TimeEntry<V>[] = []

@@ -114,11 +114,11 @@ export class WindowStore<K, V> {
       const row = undo.row && timestampedCodec(this.#config.value).read(undo.row)
       return row && { timeMs, secondaryMs: row.timestampMs, value: row.value }
     }
-    return timeMs <= this.#expiredMs ? undefined : this.rows.get(key, timeMs)
+    return timeMs <= this.#expiredMs() ? undefined : this.rows.get(key, timeMs)
   }
 
   range(key: K, fromMs: number, toMs: number): TimeEntry<V>[] {
-    return this.rows.range(key, Math.max(fromMs, this.#expiredMs + 1), toMs)
+    return this.rows.range(key, Math.max(fromMs, this.#expiredMs() + 1), toMs)
   }
 
   /** Sets a window's value. `undefined` deletes the window. */
@@ -126,9 +126,9 @@ export class WindowStore<K, V> {
     if (this.undoLog.isUsed) this.#logUndo(key, timeMs)
     if (timeMs > this.#newestMs) {
       this.#newestMs = timeMs
-      this.rows.dropBefore(this.#expiredMs + 1)
+      this.rows.dropBefore(this.#expiredMs() + 1)
     }
-    if (timeMs <= this.#expiredMs) return
+    if (timeMs <= this.#expiredMs()) return
     if (value === undefined) this.rows.delete(key, timeMs)
     else this.rows.put(key, { timeMs, secondaryMs, value })
   }
@@ -195,7 +195,7 @@ export class WindowStore<K, V> {
     if (row === undefined) return []
     // After a restart, the newest window is unknown. It starts at most one window size before the stream time.
     const { sizeMs = 0, retentionMs } = this.#config
-    const expiredMs = Math.max(this.#expiredMs, this.rows.newestMs - sizeMs - retentionMs)
+    const expiredMs = Math.max(this.#expiredMs(), this.rows.newestMs - sizeMs - retentionMs)
     return row.entries
       .filter(({ timeMs }) => timeMs > expiredMs)
       .map((entry) => this.#toStoreRow(row.key, entry))
@@ -223,7 +223,7 @@ export class WindowStore<K, V> {
     return { key: windowOf(copyOf(key), entry, sizeMs), value, timestampMs }
   }
 
-  get #expiredMs(): number {
+  #expiredMs(): number {
     return (
       Math.min(this.#newestMs, this.#watermarkMs, this.undoLog.readerMs - 1) -
       this.#config.retentionMs

@@ -6,6 +6,7 @@
 import { present } from '../../../../../base/assert.ts'
 import { type Progress } from './progress-header.ts'
 import { type Stamped, StampedQueue } from './stamped-queue.ts'
+import { Tournament } from './tournament.ts'
 
 /** With this many waiting records of one stamp, they no longer wait for a lower writer, which could take unlimited memory. */
 const tiedCountMax = 50_000
@@ -65,6 +66,8 @@ interface Writer<T extends Stamped<T>> {
 
 export class WriterMerge<T extends Stamped<T>> implements Progress {
   readonly #writers: Writer<T>[] = []
+  /** Has the `orderMsOf` each writer. */
+  #order = new Tournament(0)
   /** The writer whose record is next, or for which all records wait. Undefined if it must be determined again. */
   #next: Writer<T> | undefined
   #count = 0
@@ -111,18 +114,17 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
     const { first } = writer.records
     this.#count++
     writer.count++
-    if (first === undefined || (this.#count >= tiedCountMax && first.stampMs === record.stampMs))
-      this.#next = undefined
+    if (this.#count >= tiedCountMax && first?.stampMs === record.stampMs) this.#next = undefined
     writer.records.push(record)
     // Without transactions, a restarted writer repeats older stamps. Its watermark goes back, so that the others wait.
     writer.watermarkMs = record.stampMs
     writer.throughMs = record.stampMs - 1
     writer.isKnown = true
+    if (first === undefined) this.#reorder(writer)
   }
 
   mark(index: number, { watermarkMs, throughMs }: Progress): void {
-    Object.assign(this.#writer(index), { watermarkMs, throughMs, isKnown: true })
-    this.#next = undefined
+    this.#reorder(Object.assign(this.#writer(index), { watermarkMs, throughMs, isKnown: true }))
   }
 
   /** Accounts for a record that had been processed at the position from which this merge began. */
@@ -159,7 +161,7 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
     writer.count--
     if (this.isWide) this.#pass(writer.index, record)
     this.#count--
-    this.#next = undefined
+    this.#reorder(writer)
   }
 
   /** Returns the position after reading up to `readOffset`. `resumed` is the position from which this merge began. */
@@ -194,10 +196,18 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
 
   #lowest(): Writer<T> {
     if (this.#next !== undefined) return this.#next
-    const lowest = this.#findLowest(true)
-    const isFull = lowest.count === 0 && this.#tiedCount(lowest.watermarkMs) >= tiedCountMax
-    this.#next = isFull ? this.#findLowest(false) : lowest
+    const lowest = this.#writer(this.#order.lowestIndex)
+    const isFull =
+      lowest.count === 0 &&
+      this.#count >= tiedCountMax &&
+      this.#tiedCount(lowest.watermarkMs) >= tiedCountMax
+    this.#next = isFull ? this.#lowestIgnoringTies() : lowest
     return this.#next
+  }
+
+  #reorder(writer: Writer<T>): void {
+    this.#order.set(writer.index, orderMsOf(writer, true))
+    this.#next = undefined
   }
 
   /** Counts the records of the writers that are still at this stamp. `LeadLimit` bounds those of the others. */
@@ -207,14 +217,11 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
     return sum
   }
 
-  #findLowest(ordersTies: boolean): Writer<T> {
+  #lowestIgnoringTies(): Writer<T> {
     let lowest = this.#writer(0)
     let lowestMs = Infinity
     for (const writer of this.#writers) {
-      const { records, watermarkMs, throughMs } = writer
-      // Half a millisecond sorts a writer after the records that have its watermark as their stamp.
-      const ms =
-        records.first?.stampMs ?? watermarkMs + (ordersTies && throughMs < watermarkMs ? 0 : 0.5)
+      const ms = orderMsOf(writer, false)
       if (ms >= lowestMs) continue
       lowest = writer
       lowestMs = ms
@@ -224,7 +231,12 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
 
   /** A writer beyond the known ones reads a partition that was added to a source topic. */
   #writer(index: number): Writer<T> {
-    while (this.#writers.length <= index) {
+    if (index >= this.#writers.length) this.#addWriters(index + 1)
+    return present(this.#writers[index], 'a writer')
+  }
+
+  #addWriters(count: number): void {
+    while (this.#writers.length < count) {
       const records = new StampedQueue<T>()
       const at = this.#writers.length
       this.#writers.push({
@@ -236,6 +248,13 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
         isKnown: false,
       })
     }
-    return present(this.#writers[index], 'a writer')
+    this.#order = new Tournament(count)
+    for (const writer of this.#writers) this.#reorder(writer)
   }
+}
+
+/** Half a millisecond sorts a writer after the records that have its watermark as their stamp. */
+function orderMsOf<T extends Stamped<T>>(writer: Writer<T>, ordersTies: boolean): number {
+  const { records, watermarkMs, throughMs } = writer
+  return records.first?.stampMs ?? watermarkMs + (ordersTies && throughMs < watermarkMs ? 0 : 0.5)
 }
