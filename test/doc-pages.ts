@@ -13,6 +13,7 @@ export const programPages = [
   'docs/guides/dead-letter-queues.md',
   'docs/guides/deduplication.md',
   'docs/guides/error-handling.md',
+  'docs/guides/flows.md',
   'docs/guides/job-status.md',
   'docs/guides/producing.md',
   'docs/guides/protobuf-json-schema.md',
@@ -24,7 +25,6 @@ export const programPages = [
   'docs/guides/tracing.md',
   'docs/guides/transactions.md',
   'docs/guides/zod.md',
-  'docs/recipes/dependent-jobs.md',
   'docs/recipes/request-reply.md',
   'docs/recipes/zod-registry.md',
 ]

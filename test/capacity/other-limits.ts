@@ -12,6 +12,17 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'features/queues/broker/schedule/scheduled-record-manager.ts#backlogCountMax',
     'scheduled.pending.max.records',
   ],
+  // The work of one request or round of flows. `integration/features/queues/flows/limits.test.ts` exceeds them.
+  flows: [
+    'features/queues/core/api/flows.ts#flowItemCountMax',
+    'features/queues/core/flow/flow-table.ts#rowCountMax',
+    'features/queues/core/flow/flow-table.ts#cachedWaitsMax',
+    'features/queues/broker/flow/flow-leader.ts#backgroundLoadMax',
+    'features/queues/broker/flow/flow-leader.ts#taskCountMax',
+    'features/queues/broker/flow/flow-leader.ts#expiryCountMax',
+    'features/queues/broker/flow/ticket-discarder.ts#rowCountMax',
+    'features/queues/broker/flow/ticket-watcher.ts#rowCountMax',
+  ],
   // Shares that `shares.test.ts` exercises on a broker.
   shares: [
     'log/broker/broker-deps.ts#diskReadCountMax',

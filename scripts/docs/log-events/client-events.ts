@@ -79,6 +79,11 @@ export const handlersEvents: LogEvents = {
     'A `run` wrote its first dead-letter record. Later ones are not logged.',
     'Inspect them with `sluice dlq list TOPIC`.',
   ),
+  'flow-job-dead': warn(
+    'waits',
+    'A job of a flow has used its last attempt, and stays in its flow. Later ones are not logged.',
+    'Find it with `sluice job list QUEUE --state dead`, and retry or cancel it.',
+  ),
   'failure-callback-threw': warn(
     'waits',
     '`retry.when`, `onFailure` or `onAttemptFailed` threw for the first time in a `run`.',

@@ -12,8 +12,17 @@ export {
   type JobWorker,
   type RetryOptions,
   type RunningJob,
+  type Waiting,
   type WorkOptions,
 } from './client/jobs/job-queue-types.ts'
+export { type FlowMember } from './client/flows/flow-admin.ts'
+export {
+  type FlowJob,
+  type FlowJobOptions,
+  type FlowJobs,
+  type ParentOptions,
+} from './client/flows/flow-job.ts'
+export { type ChildJob, type JobChildren } from './client/flows/job-children.ts'
 export { withPriority } from './client/worker/priorities.ts'
 export { type Queue } from './client/worker/queue.ts'
 export {

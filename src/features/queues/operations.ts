@@ -12,6 +12,7 @@ import {
 import { describeJobs, readJobs } from './core/api/jobs.ts'
 import { countRecords } from './core/api/count-records.ts'
 import { listScheduled, describeScheduled, changeScheduled } from './core/api/scheduled.ts'
+import { changeFlows, describeFlows } from './core/api/flows.ts'
 import { listSchedules, changeSchedule } from './core/api/schedules.ts'
 
 export const queues = {
@@ -31,4 +32,6 @@ export const queues = {
   'change-scheduled': changeScheduled,
   'list-schedules': listSchedules,
   'change-schedule': changeSchedule,
+  'change-flows': changeFlows,
+  'describe-flows': describeFlows,
 }

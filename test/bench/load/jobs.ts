@@ -14,8 +14,11 @@ export interface JobSpec {
     | { readonly type: 'bullmq'; readonly port: number; readonly directory: string }
   readonly serverPids: readonly number[]
   readonly name: string
-  /** `flow` sends as fast as the workers keep up, `paced` at a fixed rate, and `backlog` before any worker starts. */
-  readonly work: 'flow' | 'paced' | 'backlog'
+  /**
+   * `flow` sends as fast as the workers keep up, `paced` at a fixed rate, and `backlog` before any worker starts. `fan-in`
+   * is like `flow`, but each send adds a parent with its children, whose results the parent reads.
+   */
+  readonly work: 'flow' | 'paced' | 'backlog' | 'fan-in'
   readonly warmUpSeconds: number
   readonly seconds: number
   readonly backlogCount: number
@@ -49,14 +52,23 @@ interface BullMq {
   ) => { readonly add: (name: string, job: Job, options: object) => Promise<unknown> }
   readonly Worker: new (
     name: string,
-    handle: (job: { readonly data: Job }) => Promise<void>,
+    handle: (job: BullMqJob) => Promise<unknown>,
     options: object,
   ) => { readonly on: (event: 'error', listener: (cause: unknown) => void) => void }
+  readonly FlowProducer: new (options: object) => {
+    readonly add: (flow: object) => Promise<unknown>
+  }
+}
+
+interface BullMqJob {
+  readonly data: Job
+  readonly getChildrenValues: () => Promise<Record<string, number>>
 }
 
 const [workerCount, concurrency, senderCount, keyCount] = [2, 100, 200, 10_000]
 /** In `flow`, the senders wait while this many jobs have not started. */
 const waitingCountMax = 5000
+const childCount = 10
 const pacedJobsPerSecond = 500
 const text = 'x'.repeat(64)
 
@@ -95,6 +107,77 @@ async function openQueue({ server, name }: JobSpec): Promise<JobQueue> {
       open()
         .then(async (own) => own.work(run, { concurrency }).done)
         .catch(fail)
+    },
+  }
+}
+
+/** Each worker has a handler for the children and one for the parents, which are in two queues. */
+async function openFlows({ server, name }: JobSpec): Promise<JobQueue> {
+  const check = (results: readonly number[]): void => {
+    if (results.length !== childCount) fail(`a parent has received ${results.length} results`)
+  }
+  const [parentName, childName] = [`${name}-parents`, `${name}-children`]
+  if (server.type === 'bullmq') {
+    const { FlowProducer, Worker } = createRequire(`${server.directory}/`)('bullmq') as BullMq
+    const connection = { host: '127.0.0.1', port: server.port }
+    const producer = new FlowProducer({ connection })
+    const jobOf = (queueName: string, data: Job) => ({
+      name: 'job',
+      queueName,
+      data,
+      opts: { removeOnComplete: true },
+    })
+    return {
+      send: async (job) =>
+        producer.add({
+          ...jobOf(parentName, job),
+          children: Array.from({ length: childCount }, () => jobOf(childName, job)),
+        }),
+      startWorker: (handle) => {
+        const runChild = async ({ data }: BullMqJob): Promise<number> => {
+          handle(data)
+          return Promise.resolve(1)
+        }
+        const runParent = async (job: BullMqJob): Promise<void> => {
+          check(Object.values(await job.getChildrenValues()))
+          handle(job.data)
+        }
+        new Worker(childName, runChild, { connection, concurrency }).on('error', fail)
+        new Worker(parentName, runParent, { connection, concurrency }).on('error', fail)
+      },
+    }
+  }
+  const open = async () => {
+    const client = new Client({ bootstrap: server.bootstrap })
+    const children = await client.jobs<Job, number>(childName, { results: true })
+    return { children, parents: await client.jobs<Job>(parentName, { version: 1 }) }
+  }
+  const sender = await open()
+  const work = async (handle: (job: Job) => void): Promise<unknown> => {
+    const { parents, children } = await open()
+    const childWorker = children.work(
+      async ({ value }) => {
+        handle(value)
+        return Promise.resolve(1)
+      },
+      { concurrency },
+    )
+    const parentWorker = parents.work(
+      async (job) => {
+        check(await Array.fromAsync(job.children.results(children)))
+        handle(job.value)
+      },
+      { concurrency },
+    )
+    return Promise.all([childWorker.done, parentWorker.done])
+  }
+  return {
+    send: async (job) =>
+      sender.parents.add(job, {
+        children: Array.from({ length: childCount }, () => sender.children.job(job)),
+      }),
+    startWorker: (handle) => {
+      work(handle).catch(fail)
     },
   }
 }
@@ -149,7 +232,7 @@ class Load {
 
   /** The keys are random, so that jobs of one key do meet. */
   async #send(dueAtMs = performance.now()): Promise<void> {
-    this.#sentCount += 1
+    this.#sentCount += this.#spec.work === 'fan-in' ? childCount + 1 : 1
     await this.#queue.send({ key: `key-${Math.floor(Math.random() * keyCount)}`, dueAtMs, text })
   }
 
@@ -178,5 +261,8 @@ class Load {
 }
 
 const spec = JSON.parse(process.argv[2] ?? '') as JobSpec
-const result = await new Load(await openQueue(spec), spec).run()
+const result = await new Load(
+  await (spec.work === 'fan-in' ? openFlows(spec) : openQueue(spec)),
+  spec,
+).run()
 process.stdout.write(`${JSON.stringify(result)}\n`, () => process.exit()) // The workers would keep the process alive.

@@ -31,6 +31,7 @@ type Round = ReadonlyMap<string, JobResult>
 const plan: readonly (readonly [JobSpec['work'], readonly Side[]])[] = [
   ['flow', ['ordered', 'unordered', 'appendfsync always', 'defaults']],
   ['paced', ['unordered', 'appendfsync always', 'defaults']],
+  ['fan-in', ['unordered', 'appendfsync always']],
   ['backlog', ['unordered', 'ordered']],
 ]
 
@@ -42,7 +43,7 @@ export const bullmqCases: readonly string[] = plan.map(([work]) => work)
  */
 export function bullmq(roundCount: number, names: readonly string[]): Suite {
   const selected = plan.filter(([work]) => names.length === 0 || names.includes(work))
-  const hasRedis = selected.some(([, sides]) => sides.includes('defaults'))
+  const hasRedis = selected.some(([, sides]) => sides.includes('appendfsync always'))
   return async ({ isQuick }) => {
     const directory = hasRedis ? await installPackages(packages) : ''
     await using always = hasRedis
@@ -119,6 +120,16 @@ function rowsOf(rounds: readonly Round[]): readonly Row[] {
       row(cost('Send to start at 500 jobs/s, p99', 'ms'), 'p99Ms', 'paced', sides),
     ]
   })
+  const inFlows = (metric: Metric, field: keyof JobResult): Row =>
+    row(
+      {
+        ...metric,
+        name: `${metric.name} in flows of 10 children, vs BullMQ on Redis with appendfsync always`,
+      },
+      field,
+      'fan-in',
+      ['unordered', 'appendfsync always'],
+    )
   const ordered = (name: string, work: JobSpec['work']): Row =>
     row(
       { name: `${name} in order over 10,000 keys, vs unordered`, unit: 'jobs/s', goal: 0.5 },
@@ -128,6 +139,8 @@ function rowsOf(rounds: readonly Round[]): readonly Row[] {
     )
   return [
     ...againstRedis,
+    inFlows({ name: 'Jobs sent and run', unit: 'jobs/s', goal: 2 }, 'jobsPerSecond'),
+    inFlows({ name: 'CPU time per job', unit: 'µs', isLowerBetter: true }, 'cpuMicros'),
     ordered('Jobs sent and run', 'flow'),
     ordered('Stored jobs run', 'backlog'),
   ]

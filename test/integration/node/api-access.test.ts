@@ -61,6 +61,10 @@ const exceptions: Readonly<Record<string, string>> = {
   'join-group protocols.name': 'the name of an assignor',
   'describe-configs keys': 'configuration keys',
   'create-topics topics.name': 'create on the cluster allows any name, as in Kafka',
+  'change-flows changes.part.jobs.record.topic':
+    'authorized for each job by the leader of __scheduled',
+  'change-flows changes.record.topic': 'authorized for each job by the leader of __scheduled',
+  'change-flows changes.position.topicId': 'must be the topic of that job',
   'change-scheduled topic': 'authorized for each record by the leader of __scheduled',
   'delete-topics expectedIds.name': 'only a condition on an entry of `names`, which is authorized',
   'delete-topics expectedIds.topicId': 'only compared with the ID of that entry',

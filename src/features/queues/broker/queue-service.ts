@@ -19,7 +19,12 @@ import { queueHealth, scheduleHealth } from '../core/health.ts'
 import { ScheduledRecordManager } from './schedule/scheduled-record-manager.ts'
 import { RecordCounter } from './share/counts/record-counter.ts'
 import { sharePositions, waitingJobs } from './share/counts/share-metrics.ts'
-import { describeJobs, areJobsUnfinished, isJobFinished } from './share/describe-jobs.ts'
+import {
+  describeJobs,
+  areJobsUnfinished,
+  isJobFinished,
+  readStoredJobs,
+} from './share/describe-jobs.ts'
 import { JobRetention } from './share/job-retention.ts'
 import { runLeaseExpiry } from './share/lease-expiry.ts'
 import { type OrderDeps, orderedReadersOf, createPartitions } from './share/ordered-queues.ts'
@@ -64,6 +69,8 @@ export class QueueService implements BrokerService {
       return { ok: true, value: { outcomes: [], isOrdered } }
     },
     'change-scheduled': async (request, context) => this.#schedules.change(request, context),
+    'change-flows': async (request, context) => this.#schedules.changeFlows(request, context),
+    'describe-flows': async (request, context) => this.#schedules.describeFlows(request, context),
     'list-schedules': async (request, context) => this.#schedules.listSchedules(request, context),
     'change-schedule': async (request, context) => this.#schedules.changeSchedule(request, context),
   }
@@ -177,6 +184,7 @@ function createSchedules(deps: ServiceDeps, jobRetention: JobRetention): Schedul
     deletions: deps.deletions,
     isJobFinished: async (job, deadlineAtMs) => isJobFinished(deps, job, deadlineAtMs),
     areJobsUnfinished: async (jobs, deadlineAtMs) => areJobsUnfinished(deps, jobs, deadlineAtMs),
+    readJobs: async (request, deadlineAtMs) => readStoredJobs(deps, request, deadlineAtMs),
     mayBeUnfinished: jobRetention.mayBeUnfinished,
     shareGroupsOf: async (topicId) => jobRetention.backlogs.groupsOf(topicId),
     schemas: () => deps.services.sole.schemas,

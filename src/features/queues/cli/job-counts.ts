@@ -1,7 +1,7 @@
 /** Prints the job counts of queues, for `sluice job counts` and `group describe`. */
 import { type QueueCountsView } from '../core/views/job-views.ts'
 import { type GroupDetail } from '../../../client/admin/group-admin.ts'
-import { type JobCounts, type JobState, jobStates } from '../client/admin/jobs/job-types.ts'
+import { type JobState, jobStates, listedStates } from '../client/admin/jobs/job-types.ts'
 import { topicsOf } from '../client/admin/retry-ownership.ts'
 import { countQueues } from '../admin/queue-counts.ts'
 import { type Client } from '../../../app/sdk/client.ts'
@@ -35,12 +35,13 @@ export async function countsOfAllQueues(client: Client): Promise<readonly QueueC
 }
 
 export async function printCounts(shell: Shell, queues: readonly QueueCountsView[]): Promise<void> {
+  const states = statesOf(queues)
   await shell.printTable(queues, {
-    head: ['QUEUE', 'GROUP', ...jobStates.map((state) => state.toUpperCase())],
+    head: ['QUEUE', 'GROUP', ...states.map((state) => state.toUpperCase())],
     rows: queues.map(({ topic, group, counts }) => [
       topic,
       group,
-      ...jobStates.map((state) => (counts === null ? '-' : countText(counts, state))),
+      ...states.map((state) => (counts === null ? '-' : countText(counts, state))),
     ]),
   })
   noteCounts(
@@ -61,7 +62,10 @@ export async function printCounts(shell: Shell, queues: readonly QueueCountsView
 function noteCounts(shell: Shell, queues: readonly QueueCountsView[]): void {
   for (const { topic, counts, problem } of queues) {
     const text =
-      counts && jobStates.map((state) => `${countText(counts, state)} ${state}`).join(', ')
+      counts &&
+      statesOf(queues)
+        .map((state) => `${countText(counts, state)} ${state}`)
+        .join(', ')
     // @warning advice: Some jobs of a queue could not be counted, and are shown as unknown.
     shell.note(
       text === null
@@ -71,7 +75,15 @@ function noteCounts(shell: Shell, queues: readonly QueueCountsView[]): void {
   }
 }
 
-function countText(counts: JobCounts, state: JobState): string {
+/** Most queues have no flows. */
+function statesOf(queues: readonly QueueCountsView[]): readonly JobState[] {
+  return queues.some(({ counts }) => counts?.waitingChildren !== undefined)
+    ? listedStates
+    : jobStates
+}
+
+function countText(counts: NonNullable<QueueCountsView['counts']>, state: JobState): string {
+  if (state === 'waiting-children') return String(counts.waitingChildren ?? 0)
   const mark = counts.hasEvicted === true ? '~' : '<='
   return `${counts.approximate?.includes(state) === true ? mark : ''}${counts[state]}`
 }

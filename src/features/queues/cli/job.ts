@@ -1,7 +1,7 @@
 /** `sluice job …`: finds, lists, counts, retries and cancels the individual jobs of a queue. */
 import { type Command, Option } from 'commander'
 import { commandLine } from '../../../base/command-line.ts'
-import { type JobInfo, type JobState, jobStates } from '../client/admin/jobs/job-types.ts'
+import { type JobInfo, type JobState, listedStates } from '../client/admin/jobs/job-types.ts'
 import { CommandError } from '../../../app/operations/failure.ts'
 import { parseInteger } from '../../../app/operations/integers.ts'
 import { jobJson, jobSelectorOf } from '../admin/job-json.ts'
@@ -14,6 +14,7 @@ import { withClient } from '../../../app/cli/connect.ts'
 import { recordCells, textCell } from '../../../app/cli/records/record-cells.ts'
 import { Shell } from '../../../app/cli/shell.ts'
 import { blockerOf } from '../admin/job-blocker.ts'
+import { flowTable } from './flow-table.ts'
 import { countsOfAllQueues, countsOfGroups, printCounts } from './job-counts.ts'
 
 interface GroupFlag {
@@ -31,6 +32,7 @@ With --unique, it is the uniqueId with which the job was added.
 Examples:
   sluice job counts
   sluice job list mails --state dead
+  sluice job show books f2.Zk3v9QeLT2y8uXw1aBcDeg.0
   sluice job retry mails 2-1517
   sluice job cancel syncs sync-ann --unique
   sluice job get jobs Zk3v9QeLT2y8uXw1aBcDeg:0:17 --group resize
@@ -55,11 +57,18 @@ export function addCommand(program: Command): void {
     .option(...uniqueOption)
     .action(get)
   job
+    .command('show <topic> <id>')
+    .description("Draw a job's flow as a tree, with the state of each job")
+    .option(...groupOption)
+    .action(show)
+  job
     .command('list <topic>')
     .description('List the jobs in one state')
     .option(...groupOption)
     .addOption(
-      new Option('--state <state>', 'the state of the jobs').choices(jobStates).default('waiting'),
+      new Option('--state <state>', 'the state of the jobs')
+        .choices(listedStates)
+        .default('waiting'),
     )
     .option('--key <text>', 'only jobs with this key, among the first 1000 of each priority level')
     .option('--max <n>', 'maximum number of jobs to list', '20')
@@ -121,6 +130,35 @@ async function get(
     Value: value,
   }).flatMap(([name, text]) => (text === undefined ? [] : [[name, text]]))
   await shell.printTable({ ...jobJson(job), blockedBy }, { head: ['FIELD', 'VALUE'], rows })
+}
+
+async function show(
+  topic: string,
+  id: string,
+  { group = topic }: GroupFlag,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const flow = await withQueue(shell, group, async ({ admin: { queues } }) => {
+    const outline = await queues.getFlow(topic, id, { group })
+    const job = outline === undefined ? await queues.getJob(topic, id, { group }) : undefined
+    if (job === undefined) return outline
+    const counts = { childCount: 0, unfinishedCount: 0, failedCount: 0, omittedCount: 0 }
+    const { state, lastError } = job
+    return [
+      {
+        depth: 0,
+        id,
+        queue: topic,
+        state,
+        isOptional: false,
+        ...counts,
+        ...(lastError !== undefined && { lastError }),
+      },
+    ]
+  })
+  if (flow === undefined) throw notFound(topic, id, group)
+  await shell.printTable(flow, flowTable(flow))
 }
 
 async function list(
@@ -195,7 +233,7 @@ async function retry(
     throw new CommandError(
       'FAILED',
       state === 'dead'
-        ? `Job ${id} stays dead, because an unfinished job has its uniqueId. Retry it once that has finished.`
+        ? `Job ${id} stays dead, because an unfinished job has its uniqueId, or its parent no longer waits for it. Retry it once that job has finished, or retry its parent.`
         : `Job ${id} is ${state}. Only a scheduled, retrying or dead job can be retried.`,
     )
   shell.printResult({ topic, group, id, state }, `Retried job ${id}, which was ${state}.`)

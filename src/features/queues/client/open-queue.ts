@@ -5,6 +5,8 @@ import { deadlineOf } from '../../../client/cluster/deadline.ts'
 import { Producer } from '../../../client/producer/producer.ts'
 import { type CallOptions } from '../../../client/records.ts'
 import { handleOf, type TopicHandle } from '../../../client/topic-handle.ts'
+import { flowClientOf } from './flows/flow-client.ts'
+import { addFlow as addFlowTo, type FlowJob } from './flows/flow-job.ts'
 import { JobQueue } from './jobs/job-queue.ts'
 import { type JobQueueOptions } from './jobs/job-queue-types.ts'
 import { QueueDeclarer } from './jobs/queue-declarer.ts'
@@ -50,7 +52,11 @@ export async function openJobs<T, R>(
     jobProducers.getOrInsertComputed(client, () => client.producer({ lingerMs: 0 }))
   const queue = <V>(topic: TopicHandle<string, V>, given: QueueOptions): Queue<string, V> =>
     openQueue(client, topic, given)
-  const deps = { admin, declarer, producer, queue, ports: cluster.ports }
+  const addFlow = async (to: string, root: FlowJob, call: CallOptions): Promise<string> =>
+    addFlowTo(flowClientOf(cluster), { queue: to, root }, () =>
+      deadlineOf(cluster.ports.clock, call, producerDefaults.deliveryTimeoutMs),
+    )
+  const deps = { admin, declarer, producer, addFlow, queue, ports: cluster.ports }
   const jobs = new JobQueue<T, R>(deps, { name, declared }, options)
   if (declared?.isOutdated !== true) await jobs.declareSchedules(options)
   return jobs

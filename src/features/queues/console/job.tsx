@@ -1,36 +1,20 @@
 /** The page of one job: its state in a share group, its last error, progress and result, and its record. */
 import type { VNode } from 'preact'
 import type { JobView } from '../core/views/job-views.ts'
-import {
-  Badge,
-  Loaded,
-  Note,
-  PageHeader,
-  Section,
-  type Tone,
-  Facts,
-} from '../../../console/components/basics.tsx'
+import { Loaded, Note, PageHeader, Section, Facts } from '../../../console/components/basics.tsx'
 import { ChangeButton, retryAudience } from '../../../console/components/change.tsx'
 import { Code } from '../../../console/components/code.tsx'
 import { count, dateTime, escapeControls, size } from '../../../console/format.ts'
 import { RecordContent } from '../../../console/records/record-detail.tsx'
 import { link, recordLink } from '../../../console/route.ts'
 import { useQuery } from '../../../console/use-query.ts'
+import { Flow, StateBadge } from './flow.tsx'
 
 export interface QueueName {
   readonly topic: string
   readonly group: string
 }
 
-const tones: Readonly<Record<JobView['state'], Tone>> = {
-  scheduled: 'plain',
-  waiting: 'plain',
-  running: 'good',
-  retrying: 'warn',
-  completed: 'good',
-  dead: 'bad',
-  cancelled: 'plain',
-}
 /** The API truncates a value to this size. */
 const previewBytesMax = 1024
 
@@ -43,10 +27,7 @@ export function Job({ queue, id }: { readonly queue: QueueName; readonly id: str
       {escapeControls(`Jobs in ${topic} for group ${group}`)}
     </a>
   )
-  const details = [
-    ...(known === undefined ? [] : [<Badge tone={tones[known.state]}>{known.state}</Badge>]),
-    back,
-  ]
+  const details = [...(known === undefined ? [] : [<StateBadge state={known.state} />]), back]
   return (
     <>
       <PageHeader above="Queues" title={`Job ${id}`} details={details}>
@@ -58,6 +39,11 @@ export function Job({ queue, id }: { readonly queue: QueueName; readonly id: str
             <Section title="State">
               <State job={job} />
             </Section>
+            {job.flow && (
+              <Section title="Flow">
+                <Flow members={job.flow} current={job.id} />
+              </Section>
+            )}
             <Json title="Progress" value={job.progress} />
             <Json title="Result" value={job.result} />
             <Section title="Record">
@@ -73,7 +59,7 @@ export function Job({ queue, id }: { readonly queue: QueueName; readonly id: str
 /** The buttons that apply in the job's state. */
 export function JobActions({
   queue,
-  job: { id, state },
+  job: { id, state, flow },
 }: {
   readonly queue: QueueName
   readonly job: JobView
@@ -82,18 +68,18 @@ export function JobActions({
   const request = { name: queue.topic, input: { group: queue.group, id } }
   return (
     <>
-      {state !== 'waiting' && state !== 'running' && (
+      {(state === 'scheduled' || state === 'retrying' || state === 'dead') && (
         <ChangeButton
           title={state === 'scheduled' ? 'Run now' : 'Retry job'}
           endpoint="POST /topics/{topic}/jobs/retry"
-          fields={{ audience: { ...retryAudience, isShown: () => state === 'dead' } }}
+          fields={{ audience: { ...retryAudience, isShown: () => state === 'dead' && !flow } }}
           request={({ audience }) => ({
             ...request,
             input: { ...request.input, allGroups: audience === 'all' },
           })}
         />
       )}
-      {state !== 'dead' && (
+      {(state !== 'dead' || flow !== undefined) && (
         <ChangeButton
           isDangerous
           title="Cancel job"

@@ -19,6 +19,7 @@ const states: readonly JobView['state'][] = [
   'completed',
   'dead',
   'cancelled',
+  'waiting-children',
 ]
 const listedCountMax = 50
 
@@ -58,20 +59,23 @@ function StateTabs({ queue: { topic, group }, state, jobKey }: Selection): VNode
     { name: topic, input: { group } },
     3000,
   ).value
+  // Most queues have no flows.
+  const hasParents = state === 'waiting-children' || counts?.waitingChildren !== undefined
+  const shown = states.filter((each) => hasParents || each !== 'waiting-children')
   return (
     <nav class="tabs states" aria-label="Job states">
-      {states.map((each) => (
+      {shown.map((each) => (
         <a
           href={link(['queues', topic, group], { state: each, key: jobKey })}
           aria-current={each === state ? 'page' : undefined}
         >
-          {each.charAt(0).toUpperCase() + each.slice(1)}
+          {each.charAt(0).toUpperCase() + each.slice(1).replace('-', ' for ')}
           {counts && (
             <span class="dim">
               {' '}
               {counts.approximate?.includes(each) === true &&
                 (counts.hasEvicted === true ? '~' : '≤')}
-              {count(counts[each])}
+              {count(each === 'waiting-children' ? (counts.waitingChildren ?? 0) : counts[each])}
             </span>
           )}
         </a>

@@ -19,6 +19,17 @@ type Handler = (job: unknown, context: object) => unknown
 /** A loop may report progress far more often than it is stored. Beyond this rate, only the latest value waits to be sent. */
 const progressRate = { countMax: 20, intervalMs: 100 }
 
+/** A thread has no client, so it can neither read children nor describe new ones. */
+const flowMembers: PropertyDescriptorMap = Object.fromEntries(
+  ['step', 'children', 'childrenOf', 'waitFor'].map((name) => {
+    const get = (): never => {
+      const message = `a handler in a thread has no job.${name}: give the parents of a flow a handler function, and run their children in threads`
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
+    return [name, { get }]
+  }),
+)
+
 function post(message: FromThread): void {
   parentPort?.postMessage(message)
 }
@@ -77,6 +88,7 @@ class Call {
   constructor(data: ThreadData, jobs: readonly ThreadJob[]) {
     this.#data = data
     this.#jobs = jobs
+    for (const { fields } of jobs) Object.defineProperties(fields, flowMembers)
   }
 
   abort(index: number | undefined, reason: unknown): void {

@@ -55,23 +55,33 @@ export const jobHandlers = {
     const job = await jobOf(access, topic, input)
     const [view] = await viewsOf(access, [job])
     const blockedBy = await blockerOf(access.client().admin, { topic, group: input.group }, job)
-    return { ...present(view, 'the view of a job'), ...(blockedBy !== undefined && { blockedBy }) }
+    const flow = await flowOf(access, topic, { group: input.group, id: job.id })
+    return {
+      ...present(view, 'the view of a job'),
+      ...(blockedBy !== undefined && { blockedBy }),
+      ...(flow && { flow }),
+    }
   },
 
   'POST /topics/{topic}/jobs/retry': async ({ access, name: topic, input }) => {
     const { group, allGroups = false } = input
     await requirePermission(access, 'read', 'group', [group])
     const { id, state, topic: level } = await jobOf(access, topic, input)
+    const isInFlow = state === 'dead' && (await flowOf(access, topic, { group, id })) !== undefined
+    const whyDead = isInFlow
+      ? 'its parent no longer waits for it'
+      : 'an unfinished job has its uniqueId'
     const notRetried = (current = 'gone'): SluiceError =>
       new SluiceError(
         'INVALID_ARGUMENT',
-        `Job ${id} cannot be retried: ${current === 'dead' ? 'an unfinished job has its uniqueId' : `it is ${current}`}.`,
+        `Job ${id} cannot be retried: ${current === 'dead' ? whyDead : `it is ${current}`}.`,
       )
     if (state !== 'scheduled' && state !== 'retrying' && state !== 'dead') throw notRetried(state)
-    if (state === 'dead') await requirePermission(access, 'write', 'topic', [level])
+    if (state === 'dead' && !isInFlow) await requirePermission(access, 'write', 'topic', [level])
     return {
-      summary:
-        state === 'dead'
+      summary: isInFlow
+        ? `Runs the dead job ${id} again, after those of its descendants that have failed.`
+        : state === 'dead'
           ? `Adds the dead job ${id} to ${level} again, with the same ID. ${allGroups ? 'Every group that reads that topic receives it.' : 'It is rejected if another group would receive it.'}`
           : `Ends the wait of job ${id}, which is ${state}.`,
       command: commandLine('job retry', [topic, id], { group, 'all-groups': allGroups }),
@@ -88,13 +98,14 @@ export const jobHandlers = {
     const { id, state } = await jobOf(access, topic, input)
     const ended = (final = 'gone'): SluiceError =>
       new SluiceError('INVALID_ARGUMENT', `Job ${id} cannot be cancelled: it is already ${final}.`)
-    if (state === 'completed' || state === 'dead') throw ended(state)
+    const isInFlow = (await flowOf(access, topic, { group, id })) !== undefined
+    if (state === 'completed' || (state === 'dead' && !isInFlow)) throw ended(state)
     const effects: Partial<Record<typeof state, string>> = {
       scheduled: ' No group will receive it.',
       running: ' Its handler is signaled to stop, and may still finish.',
     }
     return {
-      summary: `Cancels job ${id}, which is ${state} in group ${group}.${effects[state] ?? ''}`,
+      summary: `Cancels job ${id}, which is ${state} in group ${group}.${effects[state] ?? ''}${isInFlow ? ' Its descendants are cancelled too, and its parent fails unless the job is optional.' : ''}`,
       command: commandLine('job cancel', [topic, id], { group }),
       run: withoutResult(async () => {
         const done = await access.client().admin.queues.cancelJob(topic, id, { group })
@@ -185,6 +196,14 @@ async function jobOf(
     'RESOURCE_NOT_FOUND',
     `${topic} has no job ${id}, or its status is no longer kept.`,
   )
+}
+
+async function flowOf(
+  access: ClusterAccess,
+  topic: string,
+  { group, id }: { readonly group: string; readonly id: string },
+): Promise<JobView['flow']> {
+  return access.client().admin.queues.getFlow(topic, id, { group })
 }
 
 async function viewsOf(

@@ -14,14 +14,24 @@ const placeholder = 'assigned-at-delivery'
 
 export const jobIdPlaceholder: RecordHeader = { name, value: utf8(placeholder) }
 
-/** Whether `id` is a record ID, a `scheduleId` or the ID from an outbox. */
+/** Whether `id` is a record ID, a `scheduleId`, the ID from an outbox or that of a job in a flow. */
 export function isJobId(id: string): boolean {
-  return /^\d{1,4}-\d{1,15}$/.test(id) || parseRecordId(id) !== undefined || isOutboxId(id)
+  return (
+    /^\d{1,4}-\d{1,15}$/.test(id) ||
+    parseRecordId(id) !== undefined ||
+    isOutboxId(id) ||
+    isFlowJobId(id)
+  )
 }
 
 /** An outbox has no cluster to ask for an ID, so it gives its job a UUID. */
 export function isOutboxId(id: string | undefined): boolean {
   return id?.length === 36 && /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id)
+}
+
+/** Whether `id` is that of a job that was added in a flow. */
+export function isFlowJobId(id: string): boolean {
+  return /^f\d{1,4}\.[\w-]{22}\.\d{1,7}$/.test(id)
 }
 
 /** Returns undefined if the job's position is its ID. */

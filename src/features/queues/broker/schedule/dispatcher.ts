@@ -44,6 +44,7 @@ import { isQueueFull } from '../../core/partition/backlog-retention.ts'
 import { type PartitionId } from '../../../../log/partitions/core/fetch-session.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
 import { type LeaderLog } from '../../../../log/state-machine/leader-log.ts'
+import { FlowLeader } from '../flow/flow-leader.ts'
 import { type Change } from './changes.ts'
 import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
@@ -107,6 +108,7 @@ export class Dispatcher {
   readonly epoch: Epoch
   readonly index: ScheduleIndex
   readonly schemaIds: SchemaIds
+  readonly flows: FlowLeader
   readonly #options: DispatcherOptions
   readonly #abort = new AbortController()
   readonly #inherited: ReadonlySet<DeliveryBatch>
@@ -136,7 +138,19 @@ export class Dispatcher {
     this.index = options.index
     this.schemaIds = new SchemaIds(options.deps)
     this.#overlapChecks = new OverlapChecks(options.deps)
-    this.#uniqueChecks = new UniqueChecks(options.deps, options.wake, this.#abort.signal)
+    this.#uniqueChecks = new UniqueChecks(
+      options.deps,
+      options.log.partition,
+      options.wake,
+      this.#abort.signal,
+    )
+    this.flows = new FlowLeader({
+      deps: options.deps,
+      index: options.index,
+      partition: options.log.partition,
+      signal: this.#abort.signal,
+      change: async (change, deadlineAtMs) => this.change(change, deadlineAtMs),
+    })
     this.#options = options
     this.#inherited = new Set(options.index.schedule.deliveries.values())
   }
@@ -213,6 +227,7 @@ export class Dispatcher {
     this.schemaIds.refresh(() => this.index.schedule.scheduleTopics())
     const validator = newEntryValidator(this.#options.deps, this.schemaIds.of)
     const round = new Round(this.index.schedule, validator, now, this.index)
+    const flows = this.flows.begin(round)
     for (const { delivery, entries, end } of this.#inFlight.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
@@ -222,15 +237,18 @@ export class Dispatcher {
     await this.#resolveIncoming(round)
     await this.#expireReceipts(round)
     await this.#produceOccurrences(round, this.#retireSchedules(round))
+    await this.flows.advance(flows)
     await this.#decideChanges(round)
     const hasProducer = await this.#startDeliveries(round, now)
+    const flowsDueInMs = this.flows.finish(flows)
     // A round with change requests always writes a record, because only a commit proves that this broker was still the
     // leader and had current state.
     const stamp = this.#options.stamp()
     const isStamped = this.#isStampDue(stamp) || this.#decided.size > 0
     if (isStamped) round.records.push({ type: 'stamp', stamp })
     const canProceed = hasProducer && !this.#uniqueChecks.isWaiting
-    if (round.isEmpty()) return Math.max(canProceed ? 0 : retryDelayMs, round.nextDueInMs())
+    const dueInMs = Math.min(round.nextDueInMs(), flowsDueInMs)
+    if (round.isEmpty()) return Math.max(canProceed ? 0 : retryDelayMs, dueInMs)
     assert(this.index.position().end === replayedEnd, 'the index changed during a round')
     if (!this.#append(round)) return retryDelayMs
     if (isStamped) this.#stamp = stamp
@@ -413,6 +431,7 @@ export class Dispatcher {
     const records = round.recordsAt(baseOffset).map(scheduleCodec.encode)
     const proposed = this.#log()?.propose({ records }) ?? this.#notLeader()
     if (!proposed.ok) {
+      this.flows.abandon()
       this.#refuseChanges(proposed)
       return false
     }

@@ -38,6 +38,8 @@ interface Lookup {
 /** Checks the jobs that hold the IDs of incoming unique jobs. */
 export class UniqueChecks {
   readonly #deps: ScheduleDeps
+  /** The partition of `__scheduled`. */
+  readonly #partition: number
   readonly #wake: () => void
   /** Aborts when this broker no longer leads. */
   readonly #signal: AbortSignal
@@ -45,7 +47,8 @@ export class UniqueChecks {
   readonly #results = new Map<string, Outcome<boolean>>()
   #pendingCount = 0
 
-  constructor(deps: ScheduleDeps, wake: () => void, signal: AbortSignal) {
+  constructor(deps: ScheduleDeps, partition: number, wake: () => void, signal: AbortSignal) {
+    this.#partition = partition
     this.#deps = deps
     this.#wake = wake
     this.#signal = signal
@@ -60,7 +63,7 @@ export class UniqueChecks {
     const checks: Check[] = []
     for (const stored of incoming) {
       if (round.isFull()) break
-      const rival = deliveredRivalOf(round, stored)
+      const rival = deliveredRivalOf(round, stored, this.#partition)
       const check = rival && { id: stored.id, rival }
       const result = check && this.#results.get(JSON.stringify(check))
       if (check !== undefined && (result === undefined || checks.length > 0)) checks.push(check)

@@ -11,8 +11,9 @@ import {
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
 import { type ListSchedulesRequest, type ScheduleDescription } from '../../core/api/schedules.ts'
+import { jobIdIn } from '../../../../protocol/core/record/job-id-header.ts'
 import { retryQueueOf } from '../../../../protocol/core/record/retry-headers.ts'
-import { decodeEntry, hasSharedLane, type Entry } from '../../core/schedule/entry.ts'
+import { decodeEntry, hasSharedLane, isTicket, type Entry } from '../../core/schedule/entry.ts'
 import { type EntryValidator } from '../../core/schedule/entry-validator.ts'
 import { outcomeOfEntry, type OutcomeQuery } from '../../core/schedule/receipts.ts'
 import { type ClockStamp, deliveredKey, deduplicationKey } from '../../core/schedule/records.ts'
@@ -91,6 +92,7 @@ function listedEntry(id: Offset, entry: Entry, atMs: number): ScheduledEntry {
     atMs,
     principal,
     ...(kind === 'dead' && { reason }),
+    ...(isTicket(entry) && { jobId: jobIdIn(entry.headers) ?? '' }),
     ...previewOf(entry),
     ...(name !== undefined && { deduplicationId: name }),
     ...(retryQueue !== undefined && { retryQueue }),

@@ -4,6 +4,7 @@ import { type Authorizer } from '../../../../cluster/access/core/authorizer.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { type NodeConfigContext } from '../../../../config/effective-config.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
+import { type DescribeJobsRequest, type DescribeJobsResponse } from '../../core/api/jobs.ts'
 import { EntryValidator, type ValidationContext } from '../../core/schedule/entry-validator.ts'
 import { type MayBeUnfinished } from '../../core/schedule/receipt-expiry.ts'
 import { type JobLocation } from '../../core/schedule/repeating/repeating.ts'
@@ -26,6 +27,11 @@ export interface ScheduleDeps {
   readonly leaderCalls: LeaderCalls
   /** Queries a share group's coordinator. It fails if the group does not exist. */
   readonly isJobFinished: (job: JobLocation, deadlineAtMs: number) => Promise<Outcome<boolean>>
+  /** Queries a share group's coordinator. */
+  readonly readJobs: (
+    request: DescribeJobsRequest,
+    deadlineAtMs: number,
+  ) => Promise<Outcome<DescribeJobsResponse>>
   readonly mayBeUnfinished: MayBeUnfinished
   /** Queries the share coordinators for the groups that read a topic. */
   readonly shareGroupsOf: (topicId: TopicId) => Promise<readonly string[]>

@@ -186,6 +186,20 @@ export class ScheduleIndex {
     return (await this.#store.scan(range, countMax)).map(({ value }) => namedEntryId(value))
   }
 
+  /** Returns a row of a flow. */
+  row(key: Uint8Array): Uint8Array | undefined {
+    const bytes = this.#store.getNow(key)
+    if (bytes !== undefined && !hasValidCrc(bytes))
+      throw new StorageFault('corrupt', `${this.path} has a corrupt row of a flow`)
+    this.#sinceYield.rowCount += 1
+    this.#sinceYield.bytes += bytes?.length ?? 0
+    return bytes
+  }
+
+  async keysIn(range: KeyRange, countMax: number): Promise<readonly Uint8Array[]> {
+    return (await this.#store.scan(range, countMax)).map(({ key }) => key)
+  }
+
   /** Yields to the event loop if many rows have been read since the last time. */
   async yieldIfBusy(): Promise<void> {
     if (this.#shouldYield()) await sleep(this.#options.ports.clock, 0)

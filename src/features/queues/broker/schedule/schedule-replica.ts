@@ -87,11 +87,17 @@ export class ScheduleReplica {
   }
 
   /** Like `dispatcher`, but first waits until the index has replayed and deduplicated the log up to `end`, or the deadline passes. */
-  async caughtUp(end: number, deadlineAtMs: number): Promise<Outcome<Dispatcher>> {
+  async caughtUp(
+    end: number,
+    deadlineAtMs: number,
+    stage: 'replayed' | 'deduplicated' = 'deduplicated',
+  ): Promise<Outcome<Dispatcher>> {
     const { clock } = this.#deps.ports
     const isDone = (): boolean => {
       const found = this.dispatcher()
-      return found.ok ? found.value.index.resolvedEnd() >= end : found.code !== 'NOT_READY'
+      if (!found.ok) return found.code !== 'NOT_READY'
+      const { index } = found.value
+      return (stage === 'replayed' ? index.position().end : index.resolvedEnd()) >= end
     }
     const timeout = { clock, ms: deadlineAtMs - clock.nowMs() }
     if (await this.#progressed.until(isDone, { timeout, signal: this.#deps.background.signal }))

@@ -44,6 +44,13 @@ import { type Lane, Schedule } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
 import { type Metric, metric } from '../../../../ports/telemetry.ts'
 import { type DiskHang, tryUnlessHung } from '../../../../runtime/disk-hang.ts'
+import {
+  type ChangeFlowsRequest,
+  type ChangeFlowsResponse,
+  type DescribeFlowsRequest,
+  type DescribeFlowsResponse,
+} from '../../core/api/flows.ts'
+import { describeFlows, needsConfirmation } from '../flow/describe-flows.ts'
 import { entryChange, noChange, scheduleChange, windowRelease } from './changes.ts'
 import { notLeader, type Dispatcher, type OccurrenceHooks } from './dispatcher.ts'
 import {
@@ -224,6 +231,37 @@ export class ScheduledRecordManager {
       if (rejection !== undefined) return rejection
     }
     return dispatcher.change(entryChange(request, context), context.deadlineAtMs)
+  }
+
+  async changeFlows(
+    request: ChangeFlowsRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ChangeFlowsResponse>> {
+    // A round begins only once the index has all earlier ones, and no producer writes to a flow.
+    const found = await this.#replicas.get(request.partition)?.caughtUp(0, context.deadlineAtMs)
+    if (found?.ok !== true) return found ?? notLeader(request.partition)
+    return found.value.change(found.value.flows.changeOf(request, context), context.deadlineAtMs)
+  }
+
+  async describeFlows(
+    request: DescribeFlowsRequest,
+    context: RequestContext,
+  ): Promise<Outcome<DescribeFlowsResponse>> {
+    // It must not wait for incoming entries to be deduplicated, because the check of a unique job can wait for it.
+    const replica = this.#replicas.get(request.partition)
+    const found = await replica?.caughtUp(
+      replica.log.highWatermark(),
+      context.deadlineAtMs,
+      'replayed',
+    )
+    if (found?.ok !== true) return found ?? notLeader(request.partition)
+    const dispatcher = found.value
+    const reader = { validator: newEntryValidator(this.#deps), caller: context }
+    const read = await readIndex(async () => describeFlows(dispatcher, request, reader))
+    if (!read.ok) return read
+    if (!read.value.ok || !needsConfirmation(request, read.value.value)) return read.value
+    const confirmed = await dispatcher.change(noChange(context), context.deadlineAtMs)
+    return confirmed.ok ? read.value : confirmed
   }
 
   async #release(

@@ -12,6 +12,7 @@ import {
 } from '../../core/api/jobs.ts'
 import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
+import { areUnfinishedInFlows } from '../flow/suspended-jobs.ts'
 import { verifyCounts, verifyList } from './counts/verify-jobs.ts'
 import { originIdOf } from './origin-cache.ts'
 import { shareCoordinatorTopic, callShareCoordinator } from './share-storage.ts'
@@ -93,15 +94,28 @@ async function readJobs(
   return callShareCoordinator(deps, request.groupId, () => call, context.deadlineAtMs)
 }
 
+/** For a broker's own lookups. It fails while the cluster has had no share group. */
+export async function readStoredJobs(
+  deps: BrokerDeps,
+  request: DescribeJobsRequest,
+  deadlineAtMs: number,
+): Promise<Outcome<DescribeJobsResponse>> {
+  if (!deps.metadata.current().topicIds.has(shareStateTopic))
+    return reject('COORDINATOR_NOT_AVAILABLE', `${shareStateTopic} does not exist yet.`)
+  const call = { api: 'read-jobs', request } as const
+  return callShareCoordinator(deps, request.groupId, () => call, deadlineAtMs)
+}
+
 /**
  * Checks whether a schedule's previous job, or the job that has a unique ID, is finished in a share group. A group that
  * has never read the partition is an error, because its name may be mistyped.
  */
 export async function isJobFinished(
   deps: BrokerDeps,
-  { group, topicId, partition, offset }: JobLocation,
+  job: JobLocation,
   deadlineAtMs: number,
 ): Promise<Outcome<boolean>> {
+  const { group, topicId, partition, offset } = job
   const message = `no share group ${group} reads the topic: start a worker, or correct the name of the group`
   const noGroup = reject('GROUP_ID_NOT_FOUND', message)
   if (!deps.metadata.current().topicIds.has(shareStateTopic)) return noGroup
@@ -115,7 +129,9 @@ export async function isJobFinished(
   if (!read.ok) return read
   const { state, isUnread } = present(read.value.jobs[0], 'the state of a job')
   if (isUnread === true) return noGroup
-  return { ok: true, value: !isUnfinished(state) }
+  if (state !== 'unknown') return { ok: true, value: !isUnfinished(state) }
+  const inFlow = await areUnfinishedInFlows(deps, [job], deadlineAtMs)
+  return inFlow.ok ? { ok: true, value: inFlow.value[0] !== true } : inFlow
 }
 
 /** The jobs must have one topic and group. A dead job that was retried continues in its successor. */
@@ -132,6 +148,7 @@ export async function areJobsUnfinished(
     index,
     stepCount: 0,
   }))
+  const unknown: number[] = []
   while (pending.length > 0) {
     const request = { groupId, topicId, jobs: pending.map(({ at }) => at) }
     const read = await callShareCoordinator(
@@ -146,8 +163,13 @@ export async function areJobsUnfinished(
       results[index] = isUnfinished(state)
       if (successor !== undefined && stepCount < successorsMax)
         pending.push({ at: successor, index, stepCount: stepCount + 1 })
+      else if (state === 'unknown') unknown.push(index)
     }
   }
+  const forgotten = unknown.map((index) => present(jobs[index], 'a requested job'))
+  const inFlows = await areUnfinishedInFlows(deps, forgotten, deadlineAtMs)
+  if (!inFlows.ok) return inFlows
+  for (const [at, index] of unknown.entries()) results[index] = inFlows.value[at] === true
   return { ok: true, value: results }
 }
 

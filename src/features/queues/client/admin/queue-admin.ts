@@ -21,6 +21,7 @@ import { type NamedTopic, nameOf } from '../../../../client/topic-handle.ts'
 import { purgeByReset } from './alter-share-offsets.ts'
 import { discardJobs } from './discard-jobs.ts'
 import { type GroupDetail } from '../../../../client/admin/group-admin.ts'
+import { type FlowMember } from '../flows/flow-admin.ts'
 import { JobAdmin } from './jobs/job-admin.ts'
 import {
   type CancelJobOptions,
@@ -143,6 +144,15 @@ export class QueueAdmin {
     return this.#jobs.get(topic, id, options)
   }
 
+  /** Returns an outline of a job's whole flow, or undefined if the job is in none. */
+  async getFlow(
+    topic: NamedTopic,
+    id: string,
+    options: JobOptions,
+  ): Promise<readonly FlowMember[] | undefined> {
+    return this.#jobs.flow(topic, id, options)
+  }
+
   /**
    * Lists the jobs in one state. It takes them from each priority level and partition in turn: the oldest unfinished jobs, or the
    * newest finished ones.
@@ -210,6 +220,9 @@ export class QueueAdmin {
       const deps = { ...this.#deps, deadline: (): Deadline => this.#deadline(call) }
       await requireOwnRetries(deps, { topic, retryTopic, group, call })
     }
+    // The purge of their children would otherwise leave them dead.
+    if (scheduled && !dryRun)
+      await this.#jobs.purgeParents(topic, group.group, () => this.#deadline(call))
     const pending = await this.#deps.scheduled.counts(call)
     const pendingOf = (name: string): number =>
       pending.find((each) => each.topic === name)?.waitingCount ?? 0

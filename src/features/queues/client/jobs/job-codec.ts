@@ -12,6 +12,10 @@ import { dueOf, type JobRecord, jobScope, uniqueFields } from '../producer/sched
 import { serde } from '../../../../client/serde.ts'
 import { topic, type TopicHandle } from '../../../../client/topic-handle.ts'
 import { type JobInfo } from '../admin/jobs/job-types.ts'
+import { encodeRecord } from '../../../../client/producer/encode-record.ts'
+import { type NewFlowJob } from '../../core/api/flows.ts'
+import { type FlowJobOptions, flowRecordOf } from '../flows/flow-job.ts'
+import { HandledJob } from '../flows/running-job.ts'
 import { jobVersionHeaders } from '../worker/newer-jobs.ts'
 import { withPriority } from '../worker/priorities.ts'
 import { type QueuedRecord } from '../worker/queue-options.ts'
@@ -41,6 +45,8 @@ export const addHints = {
   delay: 'use delayMs',
   jobId: 'use uniqueId',
   deduplication: 'use uniqueId or deduplicationId',
+  optional: 'only a child can be optional: use queue.job(value, { optional: true })',
+  parent: 'use add(value, { children }) on the queue of the parent',
   repeat: 'use schedule(name, { cron, value })',
   attempts: 'use client.jobs(name, { retry })',
   backoff: 'use client.jobs(name, { retry })',
@@ -126,8 +132,26 @@ export class JobCodec<T> {
     return record
   }
 
-  runningJobOf({ id, value, topic: name, timestampMs }: QueuedRecord<string, T>): RunningJob<T> {
-    return { id, value, priority: this.#priorities.get(name) ?? priorityOf(name), timestampMs }
+  /** Encodes a job of a flow. Its options have been checked, but not their values. */
+  flowJobOf(value: T, { priority, delayMs, deliverAtMs, ttlMs }: FlowJobOptions): NewFlowJob {
+    const handle = this.topicOf(priority)
+    const record = {
+      key: this.keyOf(value),
+      value,
+      ttlMs,
+      ...(this.headers && { headers: this.headers }),
+    }
+    const { key, value: bytes = new Uint8Array(0), headers } = encodeRecord(handle, record, 0)
+    const due =
+      (delayMs ?? deliverAtMs) === undefined ? undefined : dueOf({ value, delayMs, deliverAtMs })
+    return {
+      record: flowRecordOf(handle.name, { key, value: bytes, headers }),
+      ...(due && (due.kind === 'delay' ? { delayMs: due.ms } : { deliverAtMs: due.ms })),
+    }
+  }
+
+  runningJobOf(record: QueuedRecord<string, T>): RunningJob<T> {
+    return new HandledJob(record, this.#priorities.get(record.topic) ?? priorityOf(record.topic))
   }
 
   /** `info` must have the whole record. */

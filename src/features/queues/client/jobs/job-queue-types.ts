@@ -4,6 +4,8 @@ import { type Transaction } from '../../../../client/producer/transaction.ts'
 import { type CallOptions } from '../../../../client/records.ts'
 import { type StandardSchema } from '../../../../client/validated-json.ts'
 import { type JobInfo, type RetryJobOptions } from '../admin/jobs/job-types.ts'
+import { type FlowJobs, type ParentOptions } from '../flows/flow-job.ts'
+import { type JobChildren } from '../flows/job-children.ts'
 import { type ScheduleInput } from '../schedules/schedule-admin.ts'
 import {
   type QueueOptions,
@@ -55,7 +57,7 @@ export interface JobQueueOptions<T = unknown> extends CallOptions {
 }
 
 /** Options of one job. */
-export interface AddJobOptions extends CallOptions {
+export interface AddJobOptions extends CallOptions, ParentOptions {
   /** One of the queue's `priorities`. Default `normal`. */
   readonly priority?: string | undefined
   /** The job is due after this many ms. Default: now. */
@@ -89,13 +91,30 @@ export interface RunningJob<T> {
   readonly priority: string
   /** When the job was added or, after a delay, became due, in ms since the Unix epoch. */
   readonly timestampMs: number
+  /** How often the job has waited for children: 0 for a plain job, and 1 for one that was added with them. */
+  readonly step: number
+  /** The children for which it has last waited. */
+  readonly children: JobChildren
+  /** Returns the children that an earlier step has received, from step 1 on. */
+  readonly childrenOf: (step: number) => JobChildren
+  /**
+   * Adds these jobs as children once the handler has returned, which it must do with this call's result. The job then
+   * occupies no worker. After them it runs again, with the next `step` and new attempts.
+   */
+  readonly waitFor: (children: FlowJobs) => Waiting
+}
+
+/** What a handler returns instead of a result, from `waitFor`. */
+export interface Waiting {
+  /** Always true. */
+  readonly isWaiting: true
 }
 
 /** Processes one job, and returns its result. */
 export type JobHandler<T, R = unknown> = (
   job: RunningJob<T>,
   context: ResultContext,
-) => R | Promise<R>
+) => R | Waiting | Promise<R | Waiting>
 
 /** A job in a batch. Its `signal` aborts if this job is cancelled or loses its lock, and at the end of a shutdown. */
 export interface BatchJob<T, R = unknown> extends RunningJob<T>, ResultContext {

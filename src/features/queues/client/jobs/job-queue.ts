@@ -27,11 +27,14 @@ import {
   type JobState,
   type RetriedJob,
 } from '../admin/jobs/job-types.ts'
+import { type NewFlowJob } from '../../core/api/flows.ts'
 import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin.ts'
 import { type QueueOptions } from '../worker/queue-options.ts'
 import { workerVersion } from '../worker/newer-jobs.ts'
 import { allowsLinger, execution, type Queue } from '../worker/queue.ts'
 import { setDeclaredSchedules } from './declared-schedules.ts'
+import { type FlowMember } from '../flows/flow-admin.ts'
+import { checkFlowOptions, FlowJob, type FlowJobOptions } from '../flows/flow-job.ts'
 import { JobCodec } from './job-codec.ts'
 import { checkWork, executionOf, type Work } from './job-handlers.ts'
 import {
@@ -56,6 +59,8 @@ interface JobQueueDeps {
   readonly ports: ClientPorts
   /** The producer that all job queues of a client share. */
   readonly producer: () => Producer
+  /** Resolves with the ID of the root. */
+  readonly addFlow: (queue: string, root: FlowJob, call: CallOptions) => Promise<string>
   readonly queue: <V>(topic: TopicHandle<string, V>, options: QueueOptions) => Queue<string, V>
 }
 
@@ -103,9 +108,14 @@ export class JobQueue<T = unknown, R = unknown> {
     this.#codec = declared && new JobCodec(declared, options)
   }
 
-  /** Adds a job, and resolves once the cluster has stored it. */
+  /** Adds a job, and resolves once the cluster has stored it. With `children` or a `chain`, it adds all or none. */
   async add(value: T, options: AddJobOptions = {}): Promise<AddedJob<R>> {
     const codec = this.#codec ?? (await this.#open(options))
+    if (isParent(options)) {
+      checkFlowOptions('add', options)
+      const root = new FlowJob(() => codec.flowJobOf(value, options), options)
+      return new AddedJob(this, { id: await this.#deps.addFlow(this.name, root, options) })
+    }
     return new AddedJob(this, await this.#send(codec, codec.recordOf(value, options), options))
   }
 
@@ -122,6 +132,10 @@ export class JobQueue<T = unknown, R = unknown> {
     const codec = this.#codec ?? (await this.#open({}))
     const jobs = Array.from(values, (value, index) => {
       const own = typeof options === 'function' ? options(value, index) : options
+      if (isParent(own))
+        rejectOption(
+          'addMany adds no flows: call add for each, or add them as the children of one job',
+        )
       const record = codec.recordOf(value, own)
       codec.topicOf(own.priority)
       if (own === options && record.deduplicationId !== undefined)
@@ -139,6 +153,31 @@ export class JobQueue<T = unknown, R = unknown> {
       for (const result of await Promise.all(sends)) added.push(new AddedJob(this, result))
     }
     return added
+  }
+
+  /**
+   * Describes a job of this queue for a flow, without adding it.
+   *
+   * @example
+   * await books.add(book, { children: book.chapters.map((chapter) => pages.job(chapter)) })
+   */
+  job(value: T, options: FlowJobOptions = {}): FlowJob {
+    checkFlowOptions('job', options)
+    const encode = (codec: JobCodec<T>): NewFlowJob => codec.flowJobOf(value, options)
+    const encodeOnceOpen = (): NewFlowJob | Promise<NewFlowJob> =>
+      this.#codec ? encode(this.#codec) : this.#open({}).then(encode)
+    return new FlowJob(encodeOnceOpen, options)
+  }
+
+  /** Returns an outline of a job's whole flow, or undefined if the job is in none. */
+  async flow(id: string, options: CallOptions = {}): Promise<readonly FlowMember[] | undefined> {
+    await this.#open(options)
+    return this.#deps.admin.queues.getFlow(this.name, id, this.#inGroup('flow', options))
+  }
+
+  /** @internal */
+  async storesResults(): Promise<boolean> {
+    return (await this.#open({})).queue.definition.results !== undefined
   }
 
   /**
@@ -387,11 +426,12 @@ export class JobQueue<T = unknown, R = unknown> {
       waiting,
       running,
       retrying,
+      waitingChildren = 0,
       approximate = [],
     } = await this.counts({ ...options, exact })
     for (const { name } of await admin.listTopics(options))
       if (this.#isLevel(name)) await admin.queues.purge(name, selection)
-    const count = scheduled + waiting + running + retrying
+    const count = scheduled + waiting + running + retrying + waitingChildren
     if (exact.some((state) => approximate.includes(state)))
       this.#deps.ports.telemetry.log('warn', 'purge-count-approximate', { group: this.name, count })
     return count
@@ -439,6 +479,11 @@ export class JobQueue<T = unknown, R = unknown> {
   }
 }
 
+/** Untyped callers may pass anything. */
+function isParent(options: AddJobOptions | undefined): boolean {
+  return (options?.children ?? options?.chain) !== undefined
+}
+
 /** A worker that starts once its queue is created. */
 function deferredWorker<Q>(created: Promise<Q>, start: (queue: Q) => JobWorker): JobWorker {
   const state: { worker?: JobWorker; isPaused?: boolean; isClosed?: true } = {}
@@ -479,7 +524,10 @@ export class AddedJob<R = unknown> {
   readonly isDuplicate: boolean
   readonly #queue: JobCalls<R>
 
-  constructor(queue: JobCalls<R>, { id, scheduleId, isDuplicate = false }: SendResult) {
+  constructor(
+    queue: JobCalls<R>,
+    { id, scheduleId, isDuplicate = false }: Pick<SendResult, 'id' | 'scheduleId' | 'isDuplicate'>,
+  ) {
     this.id = scheduleId ?? id
     this.isDuplicate = isDuplicate
     this.#queue = queue

@@ -85,6 +85,8 @@ export interface DeduplicatedRecord {
 }
 
 type ScheduledApi =
+  | 'change-flows'
+  | 'describe-flows'
   | 'list-scheduled'
   | 'describe-scheduled'
   | 'change-scheduled'

@@ -31,12 +31,23 @@ import {
 } from '../../../../client/handler/failure-handler.ts'
 import { type FailureOptions, type HandledRecord } from '../../../../client/handler/options.ts'
 import {
+  defaultAction,
   delayMsOf,
   type Failure,
   nextStep,
   queuePolicy,
 } from '../../../../client/handler/retry-policy.ts'
 import { type TopicHandle } from '../../../../client/topic-handle.ts'
+import { ticketIn } from '../../core/flow/flow-ids.ts'
+import {
+  type FlowAttempt,
+  type FlowSlot,
+  flowSlot,
+  FlowWorker,
+  isFresh,
+  leftToFlow,
+} from '../flows/flow-worker.ts'
+import { type FlowJobs } from '../flows/flow-job.ts'
 import { type Admission } from './admission.ts'
 import { type Job, JobContext, type StartGate } from './job.ts'
 import { failureReport, JobReporter, lostLockError } from './job-reporter.ts'
@@ -47,6 +58,9 @@ import { jobIdIn } from '../../../../protocol/core/record/job-id-header.ts'
 
 /** The acknowledgement that the worker sends for a record. */
 export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs' | 'report'>
+
+/** A job of a flow is acknowledged only once the flow has its outcome, but needs no handler slot meanwhile. */
+export type JobOutcome = AckDecision | { readonly later: Promise<AckDecision> }
 
 /** Messages to a job's partition leader before the job is acknowledged. */
 interface JobChannel<K, V> {
@@ -101,6 +115,8 @@ export class JobProcessor<K, V> {
   readonly #isolatedAttempt: number
   readonly #failures: FailureHandler<K, V>
   readonly #reporter: JobReporter<K, V>
+  /** Only the workers of `client.jobs` take part in flows. */
+  readonly #flows: FlowWorker<K, V> | undefined
   /** Notified when `ending` aborts. One abort listener per waiting record would take quadratic time. */
   readonly #ended = new Notifier()
   #hasLoggedOtherQueue = false
@@ -115,6 +131,7 @@ export class JobProcessor<K, V> {
     const policy = queuePolicy(options)
     this.#deps = deps
     this.#reporter = new JobReporter(deps)
+    this.#flows = workerVersion in deps.options ? new FlowWorker(deps) : undefined
     deps.ending.addEventListener('abort', () => {
       this.#ended.notify()
     })
@@ -147,21 +164,23 @@ export class JobProcessor<K, V> {
     job: Job<K, V>,
     channel: JobChannel<K, V>,
     gate?: StartGate<K, V>,
-  ): Promise<AckDecision> {
+  ): Promise<JobOutcome> {
     const { cluster, admission, ending } = this.#deps
     const { clock, entropy } = cluster.ports
     const rules = this.attemptRules
     const { attempts } = this.#failures.policy
     let sinceMs: number | undefined
     for (let repeatCount = 0; ; repeatCount++) {
-      const read = repeatCount === 0 ? job.record : job.restore()
-      const original = this.#originalOf(job, read)
+      const isFirst = repeatCount === 0
+      const original = this.#originalOf(job, isFirst ? job.record : job.restore())
       const { record, priorAttempts, owner } = original
       const deferral = this.#deferralOf(record)
       if (deferral !== undefined) return deferral
       const report = this.#reporter.begin(job, original)
       const attempt = priorAttempts + job.deliveryCount
-      const isFirst = repeatCount === 0
+      const inFlow = this.#inFlow(job, original, report)
+      const slot = inFlow && !isFresh(inFlow) ? await this.#begin(inFlow, original) : undefined
+      if (slot !== undefined && ('type' in slot || 'later' in slot)) return slot
       // Most jobs must reach the handler synchronously.
       if (owner !== undefined || (isFirst && (job.followsLostLock || attempt > attempts))) {
         const decision = await this.#examine(job, { original, report, isFirst }, channel)
@@ -186,20 +205,19 @@ export class JobProcessor<K, V> {
         if (ending.aborted || job.isAborted()) return returnUncounted
       }
       if (job.reportsStart && repeatCount === 0) channel.reportStart(job)
-      const queued = queuedRecordOf(decoded, original)
+      const queued = queuedRecordOf(decoded, original, slot)
       const context = new JobContext(job, attempt, this.#reporter.ignoreProgress)
       const span = startSpan(queued, attempt, rules)
-      const handler = this.#reporter.recording(
-        gate?.handlerOf?.(job) ?? this.#deps.handler,
-        job,
-        report,
-      )
-      const outcome = runAttempt(handler, { record: queued, context, span }, rules)
-      const failure = outcome === undefined ? undefined : await outcome
+      const own = gate?.handlerOf?.(job) ?? this.#deps.handler
+      const call = { record: queued, context, span }
+      const outcome = runAttempt(this.#reporter.recording(own, job, report), call, rules)
+      let failure = outcome === undefined ? undefined : await outcome
+      const children = failure === undefined ? queued[flowSlot]?.waitsFor : undefined
+      // Adding the children is part of the attempt, with its time limit and its kinds of failure.
+      if (children) failure = await runAttempt(this.#suspension(job, report, children), call, rules)
       if (failure === undefined) {
         span?.end()
-        const completion = this.#reporter.completion(job, report)
-        return completion === undefined ? accept : { ...accept, report: completion }
+        return children ? leftToFlow('accept', { report }) : this.#complete(job, report, inFlow)
       }
       // A handler that was aborted has not failed.
       const step = job.isAborted() ? undefined : nextStep(failure, this.#failures.policy)
@@ -208,12 +226,51 @@ export class JobProcessor<K, V> {
       if (step === undefined) return returnUncounted
       if (step.type === 'retry' || failure.waitMs !== undefined)
         return this.#retry(job, failure, delayMsOf(step, attempt - 1, entropy), report)
-      sinceMs ??= clock.nowMs()
-      this.#failures.reportTransient(record, failure.error, sinceMs)
+      this.#failures.reportTransient(record, failure.error, (sinceMs ??= clock.nowMs()))
       const timeout = { clock, ms: delayMsOf(step, repeatCount, entropy) }
       await this.#ended.until(() => ending.aborted, { timeout })
       if (ending.aborted || job.isAborted()) return returnUncounted
     }
+  }
+
+  /** Returns undefined for a plain job. */
+  #inFlow(
+    job: Job<K, V>,
+    original: OriginalRecord<K, V>,
+    report: JobReport,
+  ): FlowAttempt<K, V> | undefined {
+    const { headers } = original.record
+    const ticket = this.#flows !== undefined && headers.length > 0 ? ticketIn(headers) : undefined
+    return ticket && { job, id: jobIdOf(original), report, ticket }
+  }
+
+  async #begin(
+    inFlow: FlowAttempt<K, V>,
+    original: OriginalRecord<K, V>,
+  ): Promise<JobOutcome | FlowSlot | undefined> {
+    const begun = await this.#flows?.begin(inFlow)
+    if (!(begun instanceof SluiceError)) return begun
+    const failure = { error: begun, attemptCount: 0, errorClass: 'record' } as const
+    return this.#rejectUnhandled(inFlow.job, original, failure, inFlow.report)
+  }
+
+  #suspension(job: Job<K, V>, report: JobReport, children: FlowJobs): QueueHandler<K, V> {
+    const original = this.#originalOf(job, job.restore())
+    const attempt = this.#inFlow(job, original, report) ?? {
+      job,
+      id: jobIdOf(original),
+      report,
+      ticket: undefined,
+    }
+    return async (_, { signal }) => this.#flows?.suspend(attempt, original, children, signal)
+  }
+
+  #complete(job: Job<K, V>, report: JobReport, inFlow: FlowAttempt<K, V> | undefined): JobOutcome {
+    const completion = this.#reporter.completion(job, report)
+    const plain = completion === undefined ? accept : { ...accept, report: completion }
+    return (
+      (inFlow && this.#flows?.complete({ ...inFlow, report: completion ?? report }, plain)) ?? plain
+    )
   }
 
   /** Looks into the past of a job that was delivered before. Returns undefined if its handler should get it. */
@@ -229,7 +286,7 @@ export class JobProcessor<K, V> {
       readonly isFirst: boolean
     },
     channel: JobChannel<K, V>,
-  ): Promise<AckDecision | undefined> {
+  ): Promise<JobOutcome | undefined> {
     const { id, priorAttempts, owner } = original
     const { ending } = this.#deps
     if (owner !== undefined && !this.#isOfCurrentTopic(id, owner)) {
@@ -336,7 +393,7 @@ export class JobProcessor<K, V> {
     job: Job<K, V>,
     original: OriginalRecord<K, V>,
     owner: RetryOwner,
-  ): Promise<AckDecision | undefined> {
+  ): Promise<JobOutcome | undefined> {
     const { id, priorAttempts } = original
     const { cluster, group, topic, ending } = this.#deps
     if (owner.group !== group) {
@@ -422,7 +479,7 @@ export class JobProcessor<K, V> {
     original: OriginalRecord<K, V>,
     failure: Failure,
     report?: JobReport,
-  ): Promise<AckDecision> {
+  ): Promise<JobOutcome> {
     const { record, priorAttempts } = original
     const { topic, partition, offset, headers } = record
     const attempt = priorAttempts + job.deliveryCount
@@ -435,7 +492,27 @@ export class JobProcessor<K, V> {
     return this.#reject(job, { ...failure, span }, report && { ...report, attempts: attempt - 1 })
   }
 
+  /** A dead job of a flow stays in its flow, and has no dead-letter record. */
   async #reject(
+    job: Job<K, V>,
+    failure: Failure,
+    report: JobReport | undefined,
+  ): Promise<JobOutcome> {
+    const deadLetter = async (): Promise<AckDecision> => this.#deadLetter(job, failure, report)
+    const inFlow =
+      report &&
+      this.#inFlow(job, this.#originalOf(job, job.restore()), failureReport(report, failure.error))
+    if (
+      inFlow === undefined ||
+      this.#flows === undefined ||
+      defaultAction(failure, this.#failures.policy) === 'stop'
+    )
+      return deadLetter()
+    failure.span?.end(failure)
+    return this.#flows.fail(inFlow, deadLetter)
+  }
+
+  async #deadLetter(
     job: Job<K, V>,
     failure: Failure,
     report: JobReport | undefined,
@@ -471,9 +548,20 @@ export class JobProcessor<K, V> {
 function queuedRecordOf<K, V>(
   decoded: HandledRecord<K, V>,
   original: OriginalRecord<K, V>,
-): QueuedRecord<K, V> {
+  slot?: FlowSlot,
+): QueuedRecord<K, V> & { [flowSlot]?: FlowSlot } {
   const { topic, partition, offset, timestampMs, key, value, headers } = decoded
-  return { topic, partition, offset, timestampMs, key, value, headers, id: jobIdOf(original) }
+  const queued = {
+    topic,
+    partition,
+    offset,
+    timestampMs,
+    key,
+    value,
+    headers,
+    id: jobIdOf(original),
+  }
+  return slot === undefined ? queued : { ...queued, [flowSlot]: slot }
 }
 
 /** The ID that applications see. Brokers know a job by its position. */

@@ -21,7 +21,12 @@ import { handlerSliceMs } from '../../../../client/cluster/deadline.ts'
 import { type Admission } from './admission.ts'
 import { type Job, type StartGate } from './job.ts'
 import { type Batching, JobBatch } from './job-batch.ts'
-import { type AckDecision, returnUncounted, type JobProcessor } from './job-processor.ts'
+import {
+  type AckDecision,
+  type JobOutcome,
+  returnUncounted,
+  type JobProcessor,
+} from './job-processor.ts'
 import { type QueueOptions } from './queue-options.ts'
 import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
 import { type ShareMember } from './share-member.ts'
@@ -107,6 +112,8 @@ export class QueueRun<K, V> {
   #filling: readonly Job<K, V>[] | undefined
   /** Notified when that batch should look at the waiting jobs again. */
   readonly #arrivals = new Notifier()
+  /** The jobs whose handlers have ended, and whose flows have yet to store that. */
+  #unsettledCount = 0
   /** The record that is being processed in isolation. All others are returned meanwhile. */
   #isolated: Job<K, V> | undefined
   /** Count of recently processed records, which decays exponentially with working time. */
@@ -182,7 +189,7 @@ export class QueueRun<K, V> {
       const why = `Their signal was aborted after stopTimeoutMs (${options.stopTimeoutMs}), and run returns when they finish.`
       this.#reportStuck(this.#running(), why)
     }
-    await this.#idle.until(isIdle)
+    await this.#idle.until(() => isIdle() && this.#unsettledCount === 0)
     // Fetching stops only now, because the records of a dropped response stay locked until the worker leaves.
     await Promise.all(fetchers.map(async (fetcher) => fetcher.stopFetching()))
     this.#deps.cluster.ports.lockKeeper?.update(member.memberId, undefined)
@@ -427,7 +434,7 @@ export class QueueRun<K, V> {
     const isInTurn = this.#isolated === undefined || this.#isolated === runner.batch[0]
     const processed = runner.batch.map(async (job) => {
       const { processor, fetcher } = this.#levelOf(job)
-      let decision = returnUncounted
+      let decision: JobOutcome = returnUncounted
       try {
         if (isInTurn && !ending.signal.aborted)
           decision = await processor.process(job, fetcher, batch)
@@ -445,7 +452,7 @@ export class QueueRun<K, V> {
   async #processIsolated(job: Job<K, V>, runner: Runner<K, V>): Promise<void> {
     const { batching, gate, ending } = this.#deps
     const { signal } = ending
-    await this.#idle.until(() => this.#runners.size === 1, { signal })
+    await this.#idle.until(() => this.#runners.size === 1 && this.#unsettledCount === 0, { signal })
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
     await this.#untilFetchersIdle({ signal })
     if (signal.aborted) this.#acknowledge(job, returnUncounted)
@@ -484,16 +491,34 @@ export class QueueRun<K, V> {
   }
 
   /** Acknowledges the job of a runner, if it has one. */
-  #end(runner: Runner<K, V>, decision: AckDecision): void {
+  #end(runner: Runner<K, V>, outcome: JobOutcome): void {
     const { job } = runner
     if (job === undefined) return
     runner.job = undefined
     this.#runningCount -= 1
-    this.#settle(job, decision)
+    this.#settle(job, outcome)
   }
 
-  #settle(job: Job<K, V>, decision: AckDecision): void {
+  #settle(job: Job<K, V>, outcome: JobOutcome): void {
     this.#recent.count += 1
+    if ('later' in outcome) this.#settleLater(job, outcome.later)
+    else this.#conclude(job, outcome)
+  }
+
+  /** The worker keeps the job's lock meanwhile, so the partitions' in-flight limits also limit these. */
+  #settleLater(job: Job<K, V>, later: Promise<AckDecision>): void {
+    const settle = (decision: AckDecision): void => {
+      this.#conclude(job, decision)
+      if (--this.#unsettledCount === 0) this.#idle.notify()
+    }
+    this.#unsettledCount += 1
+    later.then(settle, (cause: unknown) => {
+      settle(returnUncounted)
+      this.#fail(cause)
+    })
+  }
+
+  #conclude(job: Job<K, V>, decision: AckDecision): void {
     // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
     if (!job.isLost || decision.type === 'accept' || decision.type === 'reject')
       this.#acknowledge(job, decision)

@@ -67,6 +67,8 @@ export const jobReport = shape({
   retentionMs: optional(count),
   /** With `retry`: the record of the same topic in which the dead job continues. */
   successor: optional(shape({ partition, offset })),
+  /** With `accept`, `reject` or `discard`: only the job's flow knows its state from now on. */
+  continuesInFlow: optional(trueOrAbsent),
 })
 export type JobReport = Value<typeof jobReport>
 

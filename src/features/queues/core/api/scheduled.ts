@@ -123,6 +123,8 @@ const scheduledEntry = shape({
    * The result of `retryQueueOf`.
    */
   retryQueue: optional(text),
+  /** The ID of the job, if the record is that of a job in a flow. */
+  jobId: optional(text),
 })
 export type ScheduledEntry = Value<typeof scheduledEntry>
 
@@ -190,6 +192,8 @@ const scheduledOutcome = shape({
   replacedBy: optional(offset),
   /** The destination partition. */
   partition: optional(partition),
+  /** The ID that an outbox has given the job of a delivered record. */
+  jobId: optional(text),
   /** Where the record was delivered. */
   offset: optional(offset),
   /** Why the record was dead-lettered. */

@@ -349,10 +349,17 @@ function changed(
     const cancelledIn = change.cancelledIn ?? context.retryState()
     if (cancelledIn !== 'waiting' && cancelledIn !== 'running' && cancelledIn !== 'retrying')
       return undefined
+    if (report.continuesInFlow) return leftToFlow(status)
     return { ...status, outcome: event, cancelledIn, attempts: Math.max(attempts, before.attempts) }
   }
+  if (report.continuesInFlow) return leftToFlow(status)
   const { result = noBytes, resultError = '' } = report
   return { ...status, outcome: event, result, resultError, expiresAtMs: wallMs + retentionMs }
+}
+
+/** Like a job that was retried in another record, but without a link. Its state is `unknown`, so no list or count has it. */
+function leftToFlow({ generation, changedAtMs, expiresAtMs }: JobStatus): JobStatus {
+  return { ...emptyStatus, generation, changedAtMs, expiresAtMs, outcome: 'retried' }
 }
 
 /** Deletes the oldest statuses of the groups that use the most memory, so that a busy group spares the others. */

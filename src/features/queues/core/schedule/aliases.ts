@@ -24,6 +24,10 @@ export function aliasNameOf(jobId: string): string {
   return prefix + jobId
 }
 
+export function aliasIdOf(name: string | undefined): string | undefined {
+  return isAliasName(name) ? name?.slice(prefix.length) : undefined
+}
+
 export function isAliasName(name: string | undefined): boolean {
   return name?.startsWith(prefix) === true
 }

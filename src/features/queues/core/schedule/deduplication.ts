@@ -14,6 +14,7 @@ import {
   withDeadOffset,
 } from '../../../../protocol/core/record/job-id-header.ts'
 import { aliasedEntryOf, resolveAlias } from './aliases.ts'
+import { scheduleIdOf } from '../api/scheduled.ts'
 import { type Entry, scopeOf } from './entry.ts'
 import { windowEndOf } from './receipts.ts'
 import { deduplicationKey, type ClockStamp } from './records.ts'
@@ -26,15 +27,21 @@ import { type JobLocation } from './repeating/repeating.ts'
  * If an incoming entry is a unique job whose ID belongs to a delivered one, returns where that is. Only its share
  * coordinator knows whether it has finished.
  */
-export function deliveredRivalOf(round: Round, { entry }: StoredEntry): JobLocation | undefined {
+export function deliveredRivalOf(
+  round: Round,
+  { entry }: StoredEntry,
+  scheduledPartition: number,
+): JobLocation | undefined {
   const { name, deduplication } = entry
   if (name === undefined || deduplication?.queue?.isUnique !== true) return undefined
-  const holder = round.named(deduplicationKey(scopeOf(entry), name), name)?.entry
-  if (holder?.receipt?.outcome !== 'delivered' || holder.receipt.offset === undefined)
+  const holder = round.named(deduplicationKey(scopeOf(entry), name), name)
+  const receipt = holder?.entry.receipt
+  if (holder === undefined || receipt?.outcome !== 'delivered' || receipt.offset === undefined)
     return undefined
-  const { topicId, topic, partition } = holder
+  const { topicId, topic, partition, headers } = holder.entry
   if (!round.validator.image.topics.has(topicId)) return undefined
-  return { group: queueOf(topic), topicId, partition, offset: holder.receipt.offset }
+  const id = jobIdIn(headers) ?? scheduleIdOf(scheduledPartition, holder.id)
+  return { group: queueOf(topic), topicId, partition, offset: receipt.offset, id }
 }
 
 /**

@@ -27,7 +27,7 @@ import { batchHeaderBytes } from '../../../../protocol/core/record/batch-header.
 import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
 import { schemaIdAt } from '../../../../protocol/core/record/schema-id.ts'
 import { clusterName, type RequestOperation } from '../../../../protocol/core/security/acl.ts'
-import { isInDoubt, markInDoubt, type Entry, type Sender } from './entry.ts'
+import { isInDoubt, isTicket, markInDoubt, type Entry, type Sender } from './entry.ts'
 import { type SchemaRequirements } from '../../../../log/partitions/core/schema-requirements.ts'
 
 export interface ValidationContext {
@@ -78,11 +78,15 @@ export class EntryValidator {
     return access.denial(operation, { type: 'topic', name: topic })
   }
 
+  authorizeGroup(caller: Sender, operation: RequestOperation, name: string): Rejection | undefined {
+    const access = this.#context.authorizer?.accessOf(caller.principal, caller.peer)
+    return access?.denial(operation, { type: 'group', name })
+  }
+
   /** Skipping an occurrence reveals a group's progress, so the owner of the schedule must be allowed to describe it. */
-  authorizeOverlap({ principal, peer, repeat }: Entry): Rejection | undefined {
-    if (repeat?.overlap === undefined) return undefined
-    const access = this.#context.authorizer?.accessOf(principal, peer)
-    return access?.denial('describe', { type: 'group', name: repeat.overlap.group })
+  authorizeOverlap(entry: Entry): Rejection | undefined {
+    const overlap = entry.repeat?.overlap
+    return overlap && this.authorizeGroup(entry, 'describe', overlap.group)
   }
 
   /** Returns the client on whose behalf a request runs. Only a node may name another client than itself. */
@@ -224,7 +228,7 @@ export class EntryValidator {
         : entry.partition % partitions.length
     const { principal, peer } = caller
     const target = { topicId, partition: partitionIndex(partition) }
-    const reason = markInDoubt('', isInDoubt(entry))
+    const reason = isTicket(entry) ? entry.reason : markInDoubt('', isInDoubt(entry))
     const due = { kind: 'at', dueMs: timeOfDayMs, reason } as const
     const retried = { ...entry, ...target, ...due, principal, peer }
     // The entry of an open transaction is still deduplicated at the commit.

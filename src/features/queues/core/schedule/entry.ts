@@ -49,7 +49,8 @@ export interface Entry extends Target, Sender {
   readonly topic: string
   /**
    * Why the entry is a dead letter. Otherwise empty, except that a retried dead letter keeps its in-doubt suffix
-   * (`isInDoubt`), and that a schedule states why its next occurrence is late or its last one was dead-lettered.
+   * (`isInDoubt`), that a schedule states why its next occurrence is late or its last one was dead-lettered, and that
+   * the ticket of a flow names its job (`ticketMark`).
    */
   readonly reason: string
   /** -1 means that the record is timestamped at delivery. */
@@ -148,6 +149,22 @@ export function isInDoubt({ reason }: Pick<Entry, 'reason'>): boolean {
 /** Appends the in-doubt suffix to a reason if the record may have been delivered. */
 export function markInDoubt(reason: string, mayHaveArrived: boolean): string {
   return mayHaveArrived && !isInDoubt({ reason }) ? reason + inDoubtSuffix : reason
+}
+
+const ticketPrefix = '\0'
+
+/** The reason of an entry that carries one run of a job in a flow. Unlike a header, no producer can write it. */
+export function ticketMark(ref: string, run: number): string {
+  return `${ticketPrefix}${run} ${ref}`
+}
+
+export function isTicket({ reason }: Entry): boolean {
+  return reason.startsWith(ticketPrefix)
+}
+
+export function ticketOf({ reason }: Entry): { readonly ref: string; readonly run: number } {
+  const space = reason.indexOf(' ')
+  return { ref: reason.slice(space + 1), run: Number(reason.slice(1, space)) }
 }
 
 /** Encodes an entry. Many entries can share one writer and its buffer, and each result is a view of its own range. */

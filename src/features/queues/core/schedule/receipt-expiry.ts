@@ -20,7 +20,10 @@ export function expireReceipt(
 ): void {
   const { id, entry } = stored
   const retentionMs = topicRetentionMsOf(entry, round.validator, 0)
-  const receipt = stillNeeded(round, entry, mayBeUnfinished)
+  const receipt =
+    round.flows?.isInOpenFlow(stored) === true
+      ? entry.receipt
+      : stillNeeded(round, entry, mayBeUnfinished)
   if (receipt === undefined) round.expire(stored)
   else
     round.write(id, {

@@ -16,8 +16,10 @@ import {
   hasJobIdPlaceholder,
   isOutboxId,
   jobIdIn,
+  withJobIdHeader,
 } from '../../../../protocol/core/record/job-id-header.ts'
 import { retryHeaderName } from '../../../../protocol/core/record/retry-headers.ts'
+import { aliasIdOf } from './aliases.ts'
 import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './repeating/occurrence-headers.ts'
@@ -48,7 +50,7 @@ export function topicRetentionMsOf(
   const { image } = validator
   const ms = validator.config(entry.topic)[receiptKey]
   const hasRoom = receiptCount + 1 <= defaultShare * validator.pendingCountMax()
-  // Such a job has no other ID. A receipt has no headers, but keeps the scope.
+  // Such a job has no other ID. A receipt has no placeholder, but keeps the scope.
   const isOfJobQueue =
     hasJobIdPlaceholder(entry.headers) ||
     entry.deduplication?.queue !== undefined ||
@@ -60,6 +62,11 @@ export function topicRetentionMsOf(
   const isJob =
     occurrenceIn(entry) === undefined && !entry.headers.some(({ name }) => name === retryHeaderName)
   return isJob && hasRoom ? defaultRetentionMs : 0
+}
+
+function outboxIdOf({ name, headers }: Entry): string | undefined {
+  const id = aliasIdOf(name) ?? jobIdIn(headers)
+  return isOutboxId(id) ? id : undefined
 }
 
 export function hasWindow({ deduplication }: Entry): boolean {
@@ -81,6 +88,7 @@ export function receiptOf(
   topicRetentionMs: number,
 ): Entry | undefined {
   if (!hasWindow(entry) && topicRetentionMs === 0) return undefined
+  const outboxId = outboxIdOf(entry)
   const usedUntilMs = receipt.outcome === 'delivered' ? windowEndOf(entry) : 0
   const expiresAtMs = Math.max(
     now.elapsedMs + topicRetentionMs,
@@ -93,7 +101,8 @@ export function receiptOf(
     reason: '',
     key: undefined,
     value: undefined,
-    headers: [],
+    // The job's flow, if it adds children, is stored under that ID.
+    headers: outboxId === undefined ? [] : withJobIdHeader([], outboxId),
     incoming: undefined,
     receipt,
   }
@@ -132,7 +141,13 @@ function stateOf(
   if (receipt?.outcome === 'delivered') {
     const { offset } = receipt
     const isThere = offset !== undefined && isInCurrentTopic(validator.image, entry, offset)
-    return { state: 'delivered', partition, ...(isThere && { offset }) }
+    const jobId = outboxIdOf(entry)
+    return {
+      state: 'delivered',
+      partition,
+      ...(isThere && { offset }),
+      ...(jobId !== undefined && { jobId }),
+    }
   }
   if (receipt?.outcome === 'replaced')
     return { state: 'cancelled', partition, replacedBy: laterReplacement(receipt.replacedBy, read) }
@@ -155,7 +170,11 @@ export function laterReplacement(first: Offset, read: OutcomeQuery['read']): Off
 }
 
 /** A recreated topic uses the offset for another record, unless it was restored with the delivered one. */
-function isInCurrentTopic(image: MetadataImage, entry: Entry, offset: Offset): boolean {
+export function isInCurrentTopic(
+  image: MetadataImage,
+  entry: Pick<Entry, 'topic' | 'topicId' | 'partition'>,
+  offset: Offset,
+): boolean {
   if (image.topics.has(entry.topicId)) return true
   const origins = parseOrigins(image.configs.get(topicResource(entry.topic))?.[originsKey] ?? '')
   return partitionOrigins(origins ?? [], entry.partition).some(

@@ -40,6 +40,8 @@ export type ScheduleRecord =
   | { readonly type: 'stamp'; readonly stamp: ClockStamp }
   /** Assigns a deduplication ID or a schedule name to an entry. Without `id`, the name is free again. */
   | { readonly type: 'name'; readonly key: Uint8Array; readonly id: Offset | undefined }
+  /** A row of `../flow`. Without `value`, it was deleted. */
+  | { readonly type: 'flow'; readonly key: Uint8Array; readonly value: Uint8Array | undefined }
 
 /** The first byte of a key. The types `position`, `held` and `lane` exist only in the index. */
 export const keyTypes = {
@@ -51,6 +53,7 @@ export const keyTypes = {
   lane: 6,
   deduplication: 7,
   schedule: 8,
+  flow: 9,
   sender: 16,
 } as const
 
@@ -127,6 +130,8 @@ function encode(record: ScheduleRecord): KeyedRecord {
       const { key, id } = record
       return { key, ...(id !== undefined && { value: new ByteWriter(8).int64(id).finish() }) }
     }
+    case 'flow':
+      return { key: record.key, ...(record.value && { value: record.value }) }
     case 'stamp': {
       const { elapsedMs, timeOfDayMs, lacksOutage } = record.stamp
       const writer = new ByteWriter(17).int64(elapsedMs).int64(timeOfDayMs)
@@ -142,6 +147,7 @@ function deliveryKey(target: Target): Uint8Array {
 
 function decode({ key, value }: KeyedRecord): ScheduleRecord | undefined {
   if (key === undefined) return undefined
+  if (key[0] === keyTypes.flow) return { type: 'flow', key, value }
   const keys = new ByteReader(key, 1)
   if (key[0] === keyTypes.entry) return { type: 'entry', id: offset(keys.int64()), bytes: value }
   if (key[0] === keyTypes.delivery) {

@@ -20,6 +20,7 @@ import {
   encodeEntry,
   hasSharedLane,
   isInDoubt,
+  isTicket,
   markInDoubt,
   type Entry,
   type Receipt,
@@ -79,7 +80,19 @@ type OccurrenceOutcome =
   | { readonly outcome: 'dead'; readonly reason: string }
   | { readonly outcome: 'cancelled' | 'retried' }
 
+export type TicketOutcome = Receipt | { readonly outcome: 'dead'; readonly reason: string }
+
+/** Tells flows what becomes of their tickets, which leave neither a receipt nor a dead letter. */
+export interface FlowHooks {
+  /** Whether a ticket must not be delivered any more. */
+  readonly isStale: (ticket: Entry) => boolean
+  readonly ended: (ticket: Entry, outcome: TicketOutcome) => void
+  readonly isInOpenFlow: (receipt: StoredEntry) => boolean
+}
+
 export class Round {
+  /** Absent in a round that is never appended. */
+  flows: FlowHooks | undefined
   /** The round's records, except those of added entries. */
   readonly records: ScheduleRecord[] = []
   readonly warnings: ScheduleWarning[] = []
@@ -208,6 +221,11 @@ export class Round {
 
   /** Deletes a finished entry, or replaces it with its receipt. */
   remove({ id, entry }: StoredEntry, receipt: Receipt): void {
+    if (isTicket(entry)) {
+      this.write(id, undefined)
+      this.flows?.ended(entry, receipt)
+      return
+    }
     const receiptCount = this.#schedule.sharedLane('receipt')?.count ?? 0
     const retentionMs = topicRetentionMsOf(entry, this.#validator, receiptCount)
     this.write(id, receiptOf(entry, receipt, this.#now, retentionMs))
@@ -215,6 +233,12 @@ export class Round {
     if (key !== undefined) this.assign(key, id)
     if (receipt.outcome === 'delivered' || receipt.outcome === 'cancelled')
       this.#markSchedule(entry, receipt)
+  }
+
+  /** Deletes a ticket that is in no delivery batch, without telling its flow. */
+  withdraw(ticket: StoredEntry): void {
+    this.#release(ticket)
+    this.write(ticket.id, undefined)
   }
 
   /** Deletes a receipt, and releases its deduplication ID. */
@@ -347,6 +371,12 @@ export class Round {
   ): void {
     const ids: Offset[] = []
     for (const stored of entries) {
+      // The failure of an earlier ticket can withdraw a later one.
+      if (this.#changed.has(stored.id)) continue
+      if (isTicket(stored.entry) && this.flows?.isStale(stored.entry) === true) {
+        this.withdraw(stored)
+        continue
+      }
       if (!hasWindow(stored.entry)) this.#release(stored)
       const reason = this.#validator.deadLetterReason(stored.entry, this.#now.timeOfDayMs)
       if (reason === undefined) ids.push(stored.id)
@@ -371,6 +401,11 @@ export class Round {
   /** Rewrites an entry as a dead letter, which holds no deduplication ID. */
   deadLetter(stored: StoredEntry, cause: string): void {
     const { id, entry: before } = stored
+    if (isTicket(before)) {
+      this.withdraw(stored)
+      this.flows?.ended(before, { outcome: 'dead', reason: cause })
+      return
+    }
     this.#release(stored)
     const entry = { ...before, name: undefined, incoming: undefined }
     const reason = markInDoubt(cause, isInDoubt(entry))

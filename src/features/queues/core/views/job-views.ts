@@ -22,6 +22,7 @@ const jobState = enumOf([
   'completed',
   'dead',
   'cancelled',
+  'waiting-children',
 ])
 const group = described('The share group. Each group has its own state for every job.', text)
 
@@ -46,6 +47,24 @@ export const jobsQuery = object(
   },
 )
 
+const flowMemberView = object(
+  {
+    depth: described('0 for the root. Each job is followed by its descendants.', integer),
+    state: jobState,
+    isOptional: flag,
+    childCount: integer,
+    unfinishedCount: described('The children that it waits for, with the failed ones.', integer),
+    failedCount: integer,
+    omittedCount: described('The children that the outline lacks.', integer),
+  },
+  {
+    id: described('Like queue, absent if the caller may not read the queue.', text),
+    queue: text,
+    lastError: text,
+  },
+)
+export type FlowMemberView = Json<typeof flowMemberView>
+
 export const jobView = object(
   {
     id: text,
@@ -65,7 +84,11 @@ export const jobView = object(
     value: jsonBytes,
     valueBytes: described('Null once the record is gone.', nullable(integer)),
   },
-  { ...readableFields, blockedBy: described('Why a job is waiting. A listing omits it.', text) },
+  {
+    ...readableFields,
+    blockedBy: described('Why a job is waiting. A listing omits it.', text),
+    flow: described("An outline of the job's flow. A listing omits it.", list(flowMemberView)),
+  },
 )
 export type JobView = Json<typeof jobView>
 
@@ -82,6 +105,7 @@ export const jobCountsView = object(
     cancelled: integer,
   },
   {
+    waitingChildren: described('The parents that wait for children. Absent if none do.', integer),
     approximate: described(
       'The states whose counts are only upper limits, unless hasEvicted is set. Absent if all are exact.',
       list(jobState),

@@ -20,6 +20,7 @@ import {
   type DelayedJob,
   type FoundJob,
   JobFinder,
+  type JobInFlow,
   type JobQuery,
   type LoggedJob,
 } from './job-finder.ts'
@@ -40,6 +41,7 @@ import {
 import { allowsNewGroup, requireShareGroup } from '../require-share-group.ts'
 import { ScheduledAdmin } from '../../schedules/scheduled-admin.ts'
 import { JobLister, loggedInfo } from './job-lister.ts'
+import { flowInfo, type FlowMember } from '../../flows/flow-admin.ts'
 import { retryJob } from './retry-job.ts'
 
 /** The options of the calls about one job, besides `group`. */
@@ -108,6 +110,7 @@ export class JobAdmin {
       job = await this.#finder.refresh(job, query)
     }
     const state = job && (await this.#infoOf(job, query))?.state
+    if (job?.type === 'flow') return this.#finder.flows.cancel({ ...query, id: job.id }, state)
     if (job === undefined || state === undefined || state === 'completed' || state === 'dead')
       return { isCancelled: false, state }
     const use = { option: 'group', group: query.group, allowsNew: () => allowsNew }
@@ -131,6 +134,8 @@ export class JobAdmin {
     if (query === undefined) return { isRetried: false, state: undefined }
     const job = await this.#finder.find(query)
     const state = job && (await this.#infoOf(job, query))?.state
+    if (job?.type === 'flow')
+      return { isRetried: await this.#retryInFlow(job, state, query), state }
     const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
     const dead =
       state === undefined ? await this.#dead.find({ ...query, deadLetter }, query.id) : undefined
@@ -181,6 +186,7 @@ export class JobAdmin {
     }
     // A stored status proves that the job exists, which saves reading its record.
     const isProven = job?.type === 'logged' && job.description.isInferred !== true
+    if (job?.type === 'flow') return resultOf(flowInfo(job.view, undefined), query)
     const info =
       job?.type === 'logged' && isProven
         ? loggedInfo(job.topic, job.description, {})
@@ -188,6 +194,42 @@ export class JobAdmin {
     const found = info ?? (await this.#withDeadLetter(undefined, query))
     if (found === undefined) rejectIfEvicted(job, query)
     return resultOf(found, query)
+  }
+
+  async flow(
+    topic: NamedTopic,
+    id: string,
+    options: JobOptions,
+  ): Promise<readonly FlowMember[] | undefined> {
+    const query = await this.#queryOf('getFlow', topic, id, options)
+    if (query === undefined) return undefined
+    const job = await this.#finder.find(query)
+    return job?.type === 'flow' ? this.#finder.flows.outline({ ...query, id: job.id }) : undefined
+  }
+
+  /** Cancels the jobs of a job queue that wait for children. */
+  async purgeParents(topic: string, group: string, deadlineOfStep: () => Deadline): Promise<void> {
+    await this.#finder.flows.purge({ topic, group }, deadlineOfStep)
+  }
+
+  /** The backoff of a ticket ends like that of any record. */
+  async #retryInFlow(
+    job: JobInFlow,
+    state: JobState | undefined,
+    query: JobQuery,
+  ): Promise<boolean> {
+    const { flows } = this.#finder
+    const { id, topic, view } = job
+    if (state === 'dead' || state === 'scheduled') return flows.retry({ ...query, id })
+    const description = await flows.ticketOf(view, query.deadline)
+    if (description?.state !== 'retrying' || view.position === undefined) return false
+    const { cluster, scheduledClient } = this.#deps
+    const [scheduled, call] = [
+      new ScheduledAdmin(scheduledClient),
+      this.#finder.callOf(query.deadline),
+    ]
+    const ticket = { type: 'logged', id, topic, position: view.position, description } as const
+    return retryJob(ticket, { ...query, cluster, scheduled, call, options: { group: query.group } })
   }
 
   /** Resolves with false if the job is no longer scheduled. */
@@ -213,6 +255,8 @@ export class JobAdmin {
     const discard = { topic: job.topic, partition, first: at, last: at, report: {} }
     await discardJobs(cluster, group, [discard], deadline)
     const after = await this.#finder.refresh(job, query)
+    // The job has added children meanwhile.
+    if (after?.type === 'flow') return this.#finder.flows.cancel({ ...query, id: after.id })
     const { state, cancelledIn, retry, originId } =
       after?.type === 'logged' ? after.description : job.description
     if (isUnfinished(state)) {
@@ -243,6 +287,10 @@ export class JobAdmin {
   async #infoOf(job: FoundJob, query: JobQuery): Promise<JobInfo | undefined> {
     const { id } = query
     if (job.type === 'delayed') return { id, ...delayedInfo(job) }
+    if (job.type === 'flow') {
+      const info = await this.#finder.flows.infoOf({ ...query, id: job.id })
+      return info && { ...info, id }
+    }
     const [info] = await this.#lister.infosOf(job.topic, [job.description], query)
     return info && { ...info, id }
   }
@@ -282,10 +330,11 @@ export class JobAdmin {
 }
 
 function isUnfinished(state: JobState | 'unknown'): boolean {
-  return state === 'scheduled' || state === 'waiting' || state === 'running' || state === 'retrying'
+  return !['completed', 'dead', 'cancelled', 'unknown'].includes(state)
 }
 
 function stateOf(job: FoundJob): JobState | 'unknown' {
+  if (job.type === 'flow') return job.view.state === 'queued' ? 'waiting' : job.view.state
   return job.type === 'logged' ? job.description.state : delayedInfo(job).state
 }
 

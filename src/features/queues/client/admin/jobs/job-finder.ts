@@ -26,7 +26,13 @@ import { checkFields } from '../../../../../client/option-checks.ts'
 import { type JobSelector } from './job-types.ts'
 import { JobLookups } from './job-lookups.ts'
 import { type ScheduledClient, type DeduplicatedRecord } from '../../schedules/scheduled-admin.ts'
-import { isJobId, isOutboxId } from '../../../../../protocol/core/record/job-id-header.ts'
+import { type FlowJobView } from '../../../core/api/flows.ts'
+import { FlowAdmin } from '../../flows/flow-admin.ts'
+import {
+  isFlowJobId,
+  isJobId,
+  isOutboxId,
+} from '../../../../../protocol/core/record/job-id-header.ts'
 
 export interface JobQuery {
   readonly topic: string
@@ -40,6 +46,8 @@ export interface JobQuery {
 /** A job in the log of `topic`, which is the topic of its priority level. */
 export interface LoggedJob {
   readonly type: 'logged'
+  /** The ID that has led to it, after any duplicates and replacements. */
+  readonly id: string
   readonly topic: string
   readonly position: JobPosition
   readonly description: JobDescription
@@ -55,7 +63,15 @@ export interface DelayedJob {
   readonly outcome: ScheduledOutcome
 }
 
-export type FoundJob = LoggedJob | DelayedJob
+/** A job whose state its flow has. `id` is the one under which it is stored there. */
+export interface JobInFlow {
+  readonly type: 'flow'
+  readonly topic: string
+  readonly id: string
+  readonly view: FlowJobView
+}
+
+export type FoundJob = LoggedJob | DelayedJob | JobInFlow
 
 const knownTopicCountMax = 1000
 
@@ -75,6 +91,7 @@ export function checkJobSelector(id: unknown): void {
 }
 
 export class JobFinder {
+  readonly flows: FlowAdmin
   readonly #cluster: ClusterView
   readonly #scheduled: ScheduledClient
   readonly #lookups: JobLookups
@@ -87,13 +104,30 @@ export class JobFinder {
     this.#cluster = cluster
     this.#scheduled = scheduled
     this.#lookups = new JobLookups(cluster)
+    this.flows = new FlowAdmin(cluster, this.#lookups)
   }
 
   /** Returns undefined if the ID is not of this queue. Rejects if the queue's topic does not exist. */
   async find(query: JobQuery): Promise<FoundJob | undefined> {
+    if (isFlowJobId(query.id)) {
+      const found = await this.#inFlow(query, true)
+      if (found === undefined) await this.idOf(query.topic, query.deadline)
+      return found
+    }
+    const found = await this.#findRecord(query)
+    // The flow of a job that has added children can outlast the receipt that leads to its first record.
+    return found ?? (parseRecordId(query.id) ? undefined : this.#inFlow(query, false))
+  }
+
+  async #inFlow(query: JobQuery, isLikely: boolean): Promise<JobInFlow | undefined> {
+    const view = await this.flows.find(query, isLikely)
+    return view && { type: 'flow', topic: view.topic, id: query.id, view }
+  }
+
+  async #findRecord(query: JobQuery): Promise<FoundJob | undefined> {
     if (isOutboxId(query.id)) {
       const id = await this.scheduleIdOf(query.id, query)
-      return id === undefined ? undefined : this.find({ ...query, id })
+      return id === undefined ? undefined : this.#findRecord({ ...query, id })
     }
     const parsed = parseRecordId(query.id)
     const key = `${parsed?.originId} ${query.topic}`
@@ -122,15 +156,17 @@ export class JobFinder {
 
   /** Returns the current state of a job that was found before. */
   async refresh(job: FoundJob, query: JobQuery): Promise<FoundJob | undefined> {
+    if (job.type === 'flow') return this.#inFlow({ ...query, id: job.id }, true)
     if (job.type === 'delayed') return this.find({ ...query, topic: job.topic, id: job.scheduleId })
     const description = await this.#lookups.describe(query.group, job.position, query.deadline)
     return this.#follow(
-      { type: 'logged', topic: job.topic, position: job.position, description },
+      { type: 'logged', id: job.id, topic: job.topic, position: job.position, description },
       query,
     )
   }
 
-  async #follow(job: LoggedJob, { group, deadline }: JobQuery): Promise<LoggedJob> {
+  async #follow(job: LoggedJob, query: JobQuery): Promise<LoggedJob | JobInFlow> {
+    const { group, deadline } = query
     let { position, description } = job
     for (let count = 0; description.successor !== undefined && count < successorsMax; count++) {
       position = { ...position, ...description.successor }
@@ -139,6 +175,8 @@ export class JobFinder {
     const { state, nextAttemptAtMs } = description
     const isEvicted = state === 'unknown' || (state === 'retrying' && nextAttemptAtMs === undefined)
     if (!isEvicted) return { ...job, position, description }
+    const inFlow = state === 'unknown' && (await this.#inFlow({ ...query, id: job.id }, true))
+    if (inFlow !== false && inFlow !== undefined) return inFlow
     const topic = defaultRetryTopic(job.topic, group)
     const deduplicationId = retryNameOf(
       recordIdOf(description.originId, position.partition, position.offset),
@@ -202,7 +240,7 @@ export class JobFinder {
         offset: offset(at.offset),
       }
       const description = await this.#lookups.describe(group, position, deadline)
-      return { type: 'logged', topic, position, description }
+      return { type: 'logged', id, topic, position, description }
     }
     const parsed = parseRecordId(id)
     if (parsed !== undefined) {
@@ -225,7 +263,10 @@ export class JobFinder {
       return (await this.#findIn({ name: topic, id: topicId }, next)) ?? this.find(next)
     }
     if (state === 'delivered' && partition !== undefined && at !== undefined)
-      return this.#follow(await describe({ partition, offset: at }), query)
+      return this.#follow(
+        { ...(await describe({ partition, offset: at })), id: outcome.jobId ?? id },
+        query,
+      )
     if (state === 'delivered' || state === 'unknown') return undefined
     return { type: 'delayed', topic, scheduleId: id, outcome }
   }

@@ -28,10 +28,12 @@ import {
   type JobInfo,
   type JobListOptions,
   jobStates,
+  listedStates,
   type JobCounts,
   type JobCountOptions,
   type JobState,
 } from './job-types.ts'
+import { parsedJson } from './parsed-json.ts'
 import { scheduleIdOf } from '../../../core/api/scheduled.ts'
 
 type QueueQuery = Pick<JobQuery, 'topic' | 'group' | 'deadline'>
@@ -60,8 +62,10 @@ export class JobLister {
     query: QueueQuery,
     { state, countMax = 100, key }: JobListOptions,
   ): Promise<readonly JobInfo[]> {
-    if (!jobStates.includes(state))
-      rejectOption(`state is ${JSON.stringify(state)}, it must be one of ${jobStates.join(', ')}`)
+    if (!listedStates.includes(state))
+      rejectOption(
+        `state is ${JSON.stringify(state)}, it must be one of ${listedStates.join(', ')}`,
+      )
     if (!Number.isInteger(countMax) || countMax < 0 || countMax > listedCountMax)
       rejectOption(`countMax must be an integer from 0 to ${listedCountMax}, not ${countMax}`)
     if (key !== undefined && typeof (key as unknown) !== 'string')
@@ -72,10 +76,13 @@ export class JobLister {
     for await (const { name: topic, id: topicId } of this.#finder.topicsOf(query)) {
       const level = { ...query, topic, topicId }
       if (dead !== undefined) lists.push(await this.#listDead(level, dead, readCount))
-      else if (state !== 'scheduled') lists.push(await this.#listLogged(level, state, readCount))
+      else if (state !== 'scheduled' && state !== 'waiting-children')
+        lists.push(await this.#listLogged(level, state, readCount))
       if (state === 'scheduled' || state === 'dead')
         lists.push(await this.#listDelayed(level, state, readCount))
     }
+    if (state === 'dead' || state === 'waiting-children')
+      lists.push(await this.#finder.flows.list(query, state, readCount))
     return lists
       .flatMap((jobs) => jobs.map((job, turn) => ({ job, turn })))
       .filter(({ job }) => key === undefined || (job.key && lenientTextOf(job.key)) === key)
@@ -105,6 +112,7 @@ export class JobLister {
     }
     // A job that becomes due meanwhile is then counted twice instead of not at all.
     const delayed = await this.#deps.scheduled.counts(this.#finder.callOf(query.deadline))
+    const inFlows = await this.#finder.flows.count(query)
     const levels: LevelQuery[] = []
     for await (const { name: topic, id: topicId } of this.#finder.topicsOf(query))
       levels.push({ ...query, topic, topicId })
@@ -143,11 +151,13 @@ export class JobLister {
     const isQuick = quick || !exact.includes('dead')
     const dead = await this.#dead.corrections(query, isQuick ? quickDeadCountMax : Infinity)
     sums.dead = Math.max(0, sums.dead + dead.forgotten.length - dead.handled.length)
+    sums.dead += inFlows.dead
     if (!dead.isComplete) inexact.add('dead')
+    const counts = inFlows.waiting === 0 ? sums : { ...sums, waitingChildren: inFlows.waiting }
     return inexact.size === 0
-      ? sums
+      ? counts
       : {
-          ...sums,
+          ...counts,
           approximate: jobStates.filter((state) => inexact.has(state)),
           ...(hasEvicted && { hasEvicted }),
         }
@@ -259,7 +269,7 @@ export class JobLister {
     )
     return lists
       .flatMap(({ entries }, index) =>
-        entries.map((entry) => ({ ...entry, id: scheduleIdOf(index, entry.id) })),
+        entries.map((entry) => ({ ...entry, id: entry.jobId ?? scheduleIdOf(index, entry.id) })),
       )
       .sort((left, right) => left.atMs - right.atMs)
       .map(({ id, atMs, reason = '', partition, key, value, valueBytes }) => {
@@ -314,19 +324,9 @@ export function loggedInfo(
     ...(lastError !== undefined && { lastError }),
     ...(nextAttemptAtMs !== undefined && { nextAttemptAtMs }),
     ...(finishedAtMs !== undefined && { finishedAtMs }),
-    ...(progress && { progress: parsed(progress) }),
-    ...(result && { result: parsed(result) }),
+    ...(progress && { progress: parsedJson(progress) }),
+    ...(result && { result: parsedJson(result) }),
     ...(resultError !== undefined && { resultError }),
     ...preview,
-  }
-}
-
-/** A worker in another language may have reported something other than JSON. */
-function parsed(bytes: Uint8Array): unknown {
-  const text = lenientTextOf(bytes)
-  try {
-    return JSON.parse(text)
-  } catch {
-    return text
   }
 }

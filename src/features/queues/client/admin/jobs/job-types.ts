@@ -5,7 +5,7 @@ import { type NamedTopic } from '../../../../../client/topic-handle.ts'
 /** A job's ID, or the `uniqueId` with which it was added. That selects the latest job that has taken it. */
 export type JobSelector = string | { readonly uniqueId: string }
 
-/** The states of a job, in the order of its life cycle. */
+/** The states that every job can have, in the order of its life cycle. */
 export const jobStates = [
   'scheduled',
   'waiting',
@@ -18,11 +18,13 @@ export const jobStates = [
 
 /**
  * The state of a job in one share group. A `running` job is held by a worker, which may not have started it yet. A
- * `dead` job was dead-lettered or skipped.
+ * `dead` job was dead-lettered or skipped. Only a parent in a flow is `waiting-children`.
  *
  * @useDeclaredType
  */
-export type JobState = (typeof jobStates)[number]
+export type JobState = (typeof jobStates)[number] | 'waiting-children'
+
+export const listedStates: readonly JobState[] = [...jobStates, 'waiting-children']
 
 /** A job and its state in one share group. */
 export interface JobInfo {
@@ -67,7 +69,9 @@ export interface JobOptions extends CallOptions {
 }
 
 /** The number of a queue's jobs in each state. A finished job counts while its status is kept, and a dead one until it is retried or deleted. */
-export type JobCounts = Readonly<Record<JobState, number>> & {
+export type JobCounts = Readonly<Record<Exclude<JobState, 'waiting-children'>, number>> & {
+  /** The parents that wait for their children. Absent if there are none. */
+  readonly waitingChildren?: number
   /**
    * The states whose counts are only upper limits, because they may include transaction markers and aborted or compacted
    * jobs. `dead` may also be too low, if its dead-letter topic was not read to the end. Absent if all counts are exact.

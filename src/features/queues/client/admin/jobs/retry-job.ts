@@ -26,7 +26,7 @@ import {
   readRecordAt,
 } from '../dead-letters/dead-letter-topic.ts'
 import { retryJobs } from '../discard-jobs.ts'
-import { type FoundJob, type JobQuery, type LoggedJob } from './job-finder.ts'
+import { type DelayedJob, type JobQuery, type LoggedJob } from './job-finder.ts'
 import { type RetryJobOptions } from './job-types.ts'
 import { requeue, type RequeueCall } from '../dead-letters/requeue.ts'
 import { RetryRouter } from '../dead-letters/retry-router.ts'
@@ -42,7 +42,7 @@ interface RetryCall extends JobQuery {
 const windowMs = 300_000
 
 /** Returns false if the job is in another state by now, or is dead and another job has its `uniqueId`. */
-export async function retryJob(job: FoundJob, retry: RetryCall): Promise<boolean> {
+export async function retryJob(job: LoggedJob | DelayedJob, retry: RetryCall): Promise<boolean> {
   const { cluster, scheduled, group, deadline, call, options } = retry
   const { topic } = job
   if (job.type === 'delayed') return scheduled.deliverNow(job.scheduleId, { ...call, topic })

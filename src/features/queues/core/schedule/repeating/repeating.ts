@@ -52,6 +52,8 @@ export interface JobLocation {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly offset: Offset
+  /** The job's ID, unless that is its position. */
+  readonly id?: string
 }
 
 export type JobCheck =

@@ -1,0 +1,99 @@
+/** Validates and authorizes the changes that clients request, and applies them to the flows of a round. Each can be repeated. */
+import { lenientTextOf } from '../../../../base/bytes.ts'
+import { queueOf } from '../../../../cluster/ownership/core/names.ts'
+import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import { type FlowChange, type FlowChanged } from '../api/flows.ts'
+import { isValidReport } from '../api/jobs.ts'
+import { decidePart } from './add-group.ts'
+import { type FlowAccess } from './flow-access.ts'
+import { type FlowGraph, isInLastStep, publicStateOf } from './flow-graph.ts'
+import { groupOf, refOf } from './flow-ids.ts'
+import { type JobRow, type RowSource } from './flow-rows.ts'
+
+export function decideFlowChange(
+  graph: FlowGraph,
+  access: FlowAccess,
+  change: FlowChange,
+): FlowChanged {
+  const { action, queue, jobId } = change
+  graph.table.charge()
+  if (action === 'add' || action === 'suspend') {
+    const decided = decidePart(graph, access, change)
+    return decided.ok ? { isDone: decided.value } : failure(decided)
+  }
+  const ref = refOf(queue, jobId)
+  const job = visibleJob(graph.table, ref, queue)
+  const denial = access.toWork(job?.topic ?? queue)
+  if (denial !== undefined) return failure(denial)
+  if (job === undefined) return { isDone: false }
+  if (action === 'complete' || action === 'fail') return endRun(graph, ref, job, change)
+  const state = publicStateOf(job)
+  if (state === 'completed') return { isDone: false, state }
+  // The change can reach every queue of the flow.
+  for (const other of graph.table.get('g', graph.flowOf(ref))?.queues ?? []) {
+    const otherDenial = access.toWork(other)
+    if (otherDenial !== undefined) return failure(otherDenial)
+  }
+  if (action === 'retry') return { isDone: retry(graph, ref, job), state }
+  if (state === 'cancelled')
+    return { isDone: true, isRepeated: true, state: job.end?.cancelledIn ?? 'queued' }
+  graph.cancel(ref, job)
+  return { isDone: true, state }
+}
+
+/** Returns a job of this queue, unless its group is unsealed or is being deleted. */
+export function visibleJob(rows: RowSource, ref: string, queue: string): JobRow | undefined {
+  const job = rows.get('j', ref)
+  if (job === undefined || queueOf(job.topic) !== queue) return undefined
+  if (job.state === 'queued') return job
+  const group = rows.get('g', groupOf(ref))
+  return group === undefined || (group.staging ?? group.isDeleting) !== undefined ? undefined : job
+}
+
+function endRun(graph: FlowGraph, ref: string, job: JobRow, change: FlowChange): FlowChanged {
+  const { action, run, report = {} } = change
+  const state = publicStateOf(job)
+  if (!isValidReport(report))
+    return failure(reject('INVALID_REQUEST', 'A job report must be within the size limits.'))
+  if (job.run !== run) return { isDone: false, state }
+  if (job.state !== 'queued')
+    return { isDone: state === (action === 'complete' ? 'completed' : 'dead'), state }
+  const { attempts, failure: error, resultError, result, retentionMs } = report
+  const progress = report.progress && lenientTextOf(report.progress)
+  const end = { attempts, error, progress, resultError }
+  // The parent could never get this result, and retrying the parent would not run the job again.
+  if (action === 'complete' && resultError !== undefined && job.parent !== undefined) {
+    graph.fail(ref, job, { attempts, error: `its handler returned, but ${resultError}` })
+    return { isDone: false, state }
+  }
+  if (action === 'fail') graph.fail(ref, job, end)
+  else {
+    job.bytes = result
+    graph.table.charge(result?.length)
+    graph.complete(ref, job, end, retentionMs)
+  }
+  return { isDone: true, state }
+}
+
+function retry(graph: FlowGraph, ref: string, job: JobRow): boolean {
+  if (job.state === 'queued') return graph.endDelay(ref, job)
+  if (job.state !== 'dead' || !isAwaited(graph, ref, job)) return false
+  graph.start(ref, job)
+  return true
+}
+
+/** Whether every ancestor of a job still waits for it, or would once the job is restarted. */
+function isAwaited({ table }: FlowGraph, first: string, firstJob: JobRow): boolean {
+  for (let [ref, job] = [first, firstJob]; job.parent !== undefined;) {
+    const parent = table.get('j', job.parent)
+    if (parent?.children === undefined || !isInLastStep(ref, parent)) return false
+    const isRevivable = parent.state === 'dead' && parent.isOptional !== true
+    if (parent.state !== 'waiting' && !isRevivable) return false
+    ;[ref, job] = [job.parent, parent]
+  }
+  return true
+}
+
+function failure({ code, message }: Rejection): FlowChanged {
+  return { isDone: false, error: { code, message } }
+}
