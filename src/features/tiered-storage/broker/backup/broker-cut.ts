@@ -77,7 +77,7 @@ export class BrokerCut {
   /** The partitions whose end offset is unknown, or that cannot commit the marker of a transaction. */
   unready(): readonly PartitionId[] {
     const { topicIds } = this.#deps.metadata.current()
-    // A transaction needs a marker also in a partition that it has added but not written to, whose leader knows nothing of it.
+    // The producer state below knows nothing of the transactions in `__consumer_offsets`, so their coordinators report them.
     const blocking = this.#deps.blockingCommits().flatMap(({ topic, partition }) => {
       const topicId = topicIds.get(topic)
       return topicId === undefined ? [] : { topicId, partition }

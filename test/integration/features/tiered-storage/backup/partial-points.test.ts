@@ -210,28 +210,46 @@ test.each([
   },
 )
 
-test('a commit that waits for a partition without any of its records stops no restore point', async () => {
+test('a commit that waits for a group coordinator without enough in-sync replicas stops no restore point', async () => {
   const check = async (fixture: TieredFixture): Promise<void> => {
     const { admin, client, on } = fixture
     await admin.createTopic('a', { assignments: [[1]] })
-    await admin.createTopic('t', { assignments: [[2, 3]], config: { 'min.insync.replicas': '2' } })
-    const committing = client.producer({ transactionalId: 'x' }).transaction(async (open) => {
-      await open.send('a', { value: 'only' })
-      const { producerId, producerEpoch } = await admin.transactions.describe('x')
-      const { partitions } = await admin.describeTopic('__transaction_state')
-      const topics = [{ topic: 't', partitions: [0] }]
-      const add = { transactionalId: 'x', producerId, producerEpoch, topics }
-      await client
-        .connection()
-        .request(partitions[0].leader, 'add-partitions-to-transaction', add, { timeoutMs: 1000 })
-      on.cluster.stop(fixture.node(3), 'kill')
-      await on.sleep(15_000)
+    await admin.groups.resetOffsets('app', { offset: 0 }, { topic: 'a' })
+    await moveTo(fixture, '__consumer_offsets', shardOfApp, [2, 3])
+    await admin.alterConfig(cluster, { 'min.insync.replicas': '2' })
+    await client
+      .producer({ transactionalId: 'x' })
+      .transaction(async (open) => open.send('a', { value: 'only' }))
+    const call = async (name: string, partition: number, api, request) => {
+      const { leader } = (await admin.describeTopic(name)).partitions[partition]
+      const outcome = await client.connection().request(leader, api, request, { timeoutMs: 5000 })
+      expect(outcome.message).toBeUndefined()
+      return outcome.value
+    }
+    const coordinator = call.bind(undefined, '__transaction_state', 0)
+    const identity = await coordinator('init-producer-id', {
+      transactionalId: 'y',
+      transactionTimeoutMs: 600_000,
     })
-    committing.catch(() => undefined)
-    await on.sleep(30_000)
+    const transaction = { transactionalId: 'y', ...identity }
+    await coordinator('add-offsets-to-transaction', { ...transaction, groupId: 'app' })
+    const partitions = [
+      { topicId: (await admin.describeTopic('a')).id, partition: 0, offset: 1, metadata: '' },
+    ]
+    await call('__consumer_offsets', shardOfApp, 'commit-offsets', {
+      groupId: 'app',
+      transaction,
+      partitions,
+    })
+    on.cluster.stop(fixture.node(3), 'kill')
+    await on.sleep(15_000)
+    await coordinator('end-transaction', { ...transaction, isCommit: true, raisesEpoch: false })
+    await on.sleep(15_000)
     await enableBackups(fixture)
     const opened = await nextPoint(fixture)
-    expect(missingOf(opened)).toEqual(['t'])
+    expect(pointContentsOf(opened.point.document).missingShards).toEqual([
+      `__consumer_offsets-${shardOfApp} was unavailable`,
+    ])
     expect((await checkPoint(opened)).topics.get('a')).toMatchObject([{ value: 'only' }])
   }
   await withTieredCluster(3, check, settings)
