@@ -8,7 +8,7 @@ import { cases, type Case, standaloneRates } from './cases/cases.ts'
 import { startReleased } from './cases/released-side.ts'
 import { versus } from './cases/versus.ts'
 import { setup } from '../processes/bundled.ts'
-import { lastRelease, type Release, releases } from '../rolling/releases.ts'
+import { lastRelease, type Release } from '../rolling/releases.ts'
 import { cleanUpOnSignals, runCleanups } from './cleanup.ts'
 import { terminalTable, markdownTable } from './report.ts'
 import { plot } from './plot.ts'
@@ -228,7 +228,7 @@ const help = `npm run bench -- [suite…] [options]
   streams            sluice/streams beside Kafka Streams, both exactly-once; takes --without-kafka, --pairs (default 2) and --case: ${streamsCases.join(', ')} (default: the first four)
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
-  --against ${lastRelease.name} the same against the last release, with that release's SDK
+  --against ${lastRelease.name} the same against the last release or a later commit, with its SDK
   --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
   --pairs N          with --against: pairs of runs per case (default 3; quick 1)
   --seconds S        with --against: length of a measured run (default 8; quick 2)
@@ -268,11 +268,9 @@ function selectedCases(): readonly Case[] {
 }
 
 function baselineRelease(): Release {
-  const names = releases.map(({ name }) => name).join(', ')
-  return (
-    releases.find(({ name }) => name === values.against) ??
-    usage(`--against must be kafka or one of ${names}, not ${values.against ?? ''}`)
-  )
+  const name = values.against ?? ''
+  if (!/^[\da-f]{7,40}$/.test(name)) usage(`--against must be kafka or a commit ID, not ${name}`)
+  return { ...lastRelease, name }
 }
 
 /** The baseline of a suite that compares with Kafka unless `--against` names a release. */

@@ -32,6 +32,14 @@ interface Plan extends EverydayOptions {
   readonly isQuick: boolean
 }
 
+/** The targets for the baseline's CPU time divided by Sluice's. Any other case should be level. */
+const cpuGoals: Readonly<Record<string, number>> = {
+  keyed: 2,
+  compressed: 2,
+  services: 1.5,
+  wide: 1.5,
+  'fan-out': 1.5,
+}
 const sluiceWarmUpRoundCount = 4
 /** Bounds the disk space of a long warm-up. */
 const retention = 'topic:retention.bytes=33554432 topic:segment.bytes=16777216'
@@ -143,18 +151,26 @@ function rowsOf(
   name: string,
   rounds: readonly Readonly<Record<'ours' | 'theirs', WorkloadResult>>[],
 ): readonly Row[] {
-  const isReplay = name.startsWith('replay')
+  const isRead = name.startsWith('replay') || name === 'tls'
   const metrics = [
-    ['rate', { name: `${name}: rate`, unit: 'records/s', ...(isReplay && { goal: 1 }) }],
+    ['rate', { name: `${name}: rate`, unit: 'records/s', ...(isRead && { goal: 1 }) }],
     ['p50', { name: `${name}: p50`, unit: 'ms', isLowerBetter: true }],
-    ['p99', { name: `${name}: p99`, unit: 'ms', isLowerBetter: true }],
+    [
+      'p99',
+      {
+        name: `${name}: p99`,
+        unit: 'ms',
+        isLowerBetter: true,
+        ...(cpuGoals[name] === 1.5 && { goal: 1 }),
+      },
+    ],
     [
       'cpu',
       {
         name: `${name}: broker CPU`,
         unit: 'µs/record',
         isLowerBetter: true,
-        goal: isReplay ? 0.67 : 1,
+        goal: cpuGoals[name] ?? 1,
       },
     ],
   ] as const

@@ -102,8 +102,12 @@ async function warmUp(pair: ClusterPair, tools: JavaTools, minutes: number): Pro
 
 /** The target for the baseline's CPU time divided by Sluice's. */
 function cpuGoalOf({ recordsPerSecond, isConsume }: Workload): number {
-  if (isConsume === true) return 0.9
-  return recordsPerSecond === undefined ? 1.5 : 1.2
+  return isConsume === true || recordsPerSecond !== undefined ? 1.5 : 2
+}
+
+function rateGoalOf({ producerCount, isConsume }: Workload): number {
+  if (isConsume === true) return 1.2
+  return producerCount === 1 ? 1.5 : 1.3
 }
 
 function rowsOf(workload: Workload, rounds: readonly Round[]): readonly Row[] {
@@ -116,11 +120,12 @@ function rowsOf(workload: Workload, rounds: readonly Round[]): readonly Row[] {
     const named = { ...metric, name: `${title}: ${metric.name}` }
     return pairs.some(({ ours }) => Number.isNaN(ours)) ? [] : [rowOf(named, pairs)]
   }
-  const goal = 1
-  const cost = { isLowerBetter: true, goal }
+  const cost = { isLowerBetter: true, goal: 1 }
   const isFullSpeed = recordsPerSecond === undefined
   return [
-    ...(isFullSpeed ? row('recordsPerSecond', { name: 'rate', unit: 'records/s', goal }) : []),
+    ...(isFullSpeed
+      ? row('recordsPerSecond', { name: 'rate', unit: 'records/s', goal: rateGoalOf(workload) })
+      : []),
     ...row('p50Ms', { name: 'p50', unit: 'ms', ...cost }),
     ...row('p99Ms', { name: 'p99', unit: 'ms', ...cost }),
     ...row('cpuSecondsPerGB', {
