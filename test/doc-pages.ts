@@ -17,6 +17,8 @@ export const programPages = [
   'docs/guides/job-status.md',
   'docs/guides/producing.md',
   'docs/guides/protobuf-json-schema.md',
+  'docs/guides/queue-batches.md',
+  'docs/guides/queue-keys.md',
   'docs/guides/queue-limits.md',
   'docs/guides/queues.md',
   'docs/guides/rebalances.md',

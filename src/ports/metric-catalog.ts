@@ -213,7 +213,7 @@ export const metricCatalog = {
     'topic',
   ),
   sluice_share_group_blocked_records: gauge(
-    'Records within the lookahead that wait for earlier records of their key, in a share group that is ordered by key. Exported by the partition leader.',
+    'Records within the lookahead that wait for earlier records of their key, in a share group with an order or limits per key. Exported by the partition leader.',
     'consumergroup',
     'topic',
     'partition',
@@ -222,7 +222,7 @@ export const metricCatalog = {
     'Job statuses, with their results, that were deleted early because of share.coordinator.job.status.max.bytes. Exported by the share coordinator.',
   ),
   sluice_share_group_lookahead_full: gauge(
-    '1 if sluice.share.key.lookahead is reached, so that later records wait whatever their key. Exported by the partition leader.',
+    '1 if sluice.share.key.lookahead or the limit of unfinished ranges is reached, so that later records wait whatever their key. Exported by the partition leader.',
     'consumergroup',
     'topic',
     'partition',

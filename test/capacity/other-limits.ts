@@ -37,6 +37,12 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   deletions: ['log/broker/pending-deletions.ts#nameCountMax'],
   // `unit/features/queues/core/coordinator/evicted-backoffs.test.ts` fills and drains this.
   backoffs: ['features/queues/core/coordinator/evicted-backoffs.ts#backoffRangesMax'],
+  // `property/fair-availability.test.ts` reaches each of these.
+  keys: [
+    'features/queues/core/partition/fair-availability.ts#fairRangeCountMax',
+    'features/queues/core/partition/fair-availability.ts#keyBackoffCountMax',
+    'features/queues/core/partition/key-backlogs.ts#waitingCountMax',
+  ],
   // It only pauses the delivery of a partition until its delayed records are due.
   delays: ['features/queues/core/partition/share-partition.ts#unlockedRangeCountMax'],
   // The work of one call, whose result says that it is approximate.
@@ -114,6 +120,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'client/group/handler-run.ts#handlerCountMax',
     'client/producer/produce-sender.ts#framesInFlightMax',
     'features/queues/client/worker/queue-run.ts#prefetchCountMax',
+    'features/queues/client/jobs/job-handlers.ts#threadCountMax',
+    'features/queues/host/handler-pool.ts#reloadCountMax',
   ],
   // The size of one request, response, batch, value or pass. Nothing is held afterwards.
   sizes: [
@@ -199,9 +207,10 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'log/broker/handlers/admin/diagnostics.ts#recordCountMax',
     'log/broker/replicas/replica-manager.ts#movedCountMax',
     'features/queues/broker/share/share-reader.ts#readCountMax',
-    'features/queues/broker/share/share-reader.ts#keyReadCountMax',
     'features/queues/broker/share/leader-share-partition.ts#discardRangeCountMax',
-    'features/queues/core/partition/ordered-availability.ts#readGapMax',
+    'features/queues/core/partition/availability.ts#readGapMax',
+    'features/queues/core/coordinator/key-starts.ts#deletionCountMax',
+    'features/queues/client/jobs/job-handlers.ts#batchSizeMax',
     'features/queues/core/api/jobs.ts#successorsMax',
     'features/queues/core/api/share-groups.ts#priorityLevelsMax',
     'features/queues/client/admin/dead-letters/dead-letter-admin.ts#reasonCountMax',

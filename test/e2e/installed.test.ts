@@ -52,6 +52,22 @@ const schemaProgram = `const { Client, serde, topic } = require('sluice')
   }
   main()`
 
+/** Runs a job in a thread of each kind of module. The first attempt waits, which needs the class of its error. */
+const threadProgram = `const { Client } = require('sluice')
+  async function main() {
+    await using client = new Client({ bootstrap: process.argv[2] })
+    for (const name of ['handler.mjs', 'handler.cjs']) {
+      const queue = await client.jobs(name, { results: true, retry: { attempts: 1 } })
+      await using worker = queue.work(require('node:url').pathToFileURL(name))
+      console.log(await (await queue.add('tea')).result())
+    }
+  }
+  main()`
+const threadHandler = `({ value }) => {
+  if (!globalThis.hasWaited && (globalThis.hasWaited = true)) throw new RetryAfterError(0, { usesAttempt: false })
+  return value
+}`
+
 function run(cwd: string, command: string, args: readonly string[], more = {}): string {
   return execFileSync(command, args, {
     cwd,
@@ -156,6 +172,13 @@ test('without optional packages, the README’s program runs when imported, requ
     // As in Jest, whose `require` cannot load ES modules.
     const onlyCommonJs = '--no-experimental-require-module'
     expect(run(project, process.execPath, [onlyCommonJs, 'requires.cts'])).toMatch(expected)
+    const threadFiles = {
+      'threads.cjs': threadProgram,
+      'handler.mjs': `import { RetryAfterError } from 'sluice'\nexport default ${threadHandler}`,
+      'handler.cjs': `const { RetryAfterError } = require('sluice')\nmodule.exports = ${threadHandler}`,
+    }
+    for (const [name, text] of Object.entries(threadFiles)) writeFileSync(join(project, name), text)
+    expect(run(project, process.execPath, ['threads.cjs', bootstrap])).toBe('tea\ntea\n')
     // Installing the bundler into the project would also install all optional packages.
     const esbuild = join(projectWith('tools', [bundler]), 'node_modules/.bin/esbuild')
     const bundle = join(tempDir, 'bundle.cjs')

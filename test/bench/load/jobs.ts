@@ -4,13 +4,16 @@
  */
 import { createRequire } from 'node:module'
 import { setTimeout as pause } from 'node:timers/promises'
-import { Client } from '../../../src/app/sdk/index.ts'
+import { Client, type JobQueueOptions } from '../../../src/app/sdk/index.ts'
 import { Histogram } from './histogram.ts'
 import { Window } from './window.ts'
 
+/** `busy` is `rate per key` behind a million jobs of one key. */
+export type JobMode = 'unordered' | 'ordered' | 'batches' | 'concurrency per key' | 'rate per key' | 'busy'
+
 export interface JobSpec {
   readonly server:
-    | { readonly type: 'sluice'; readonly bootstrap: string; readonly isOrdered: boolean }
+    | { readonly type: 'sluice'; readonly bootstrap: string; readonly mode: JobMode }
     | { readonly type: 'bullmq'; readonly port: number; readonly directory: string }
   readonly serverPids: readonly number[]
   readonly name: string
@@ -71,6 +74,18 @@ const waitingCountMax = 5000
 const childCount = 10
 const pacedJobsPerSecond = 500
 const text = 'x'.repeat(64)
+const busy = { key: 'busy', jobCount: 1_000_000 }
+const keyOf = ({ key }: Job): string => key
+/** Only the busy key reaches these limits. */
+const perKey = { keyBy: keyOf, keyRateLimit: { max: 100, intervalMs: 1000 } }
+const modes: Readonly<Record<JobMode, JobQueueOptions<Job>>> = {
+  unordered: {},
+  ordered: { orderBy: keyOf },
+  batches: {},
+  'concurrency per key': { keyBy: keyOf, keyConcurrency: 5 },
+  'rate per key': perKey,
+  busy: perKey,
+}
 
 function fail(cause: unknown): never {
   process.stderr.write(`${String(cause)}\n`)
@@ -93,19 +108,30 @@ async function openQueue({ server, name }: JobSpec): Promise<JobQueue> {
       },
     }
   }
-  const { bootstrap } = server
-  const options = { version: 1, ...(server.isOrdered && { orderBy: ({ key }: Job) => key }) }
+  const { bootstrap, mode } = server
+  const options = { version: 1, ...modes[mode] }
   const open = async () => new Client({ bootstrap }).jobs<Job>(name, options)
   const queue = await open()
+  const backlog = Array.from({ length: 10_000 }, () => ({ key: busy.key, dueAtMs: 0, text }))
+  for (let count = 0; mode === 'busy' && count < busy.jobCount; count += backlog.length)
+    await queue.addMany(backlog)
   return {
     send: async (job) => queue.add(job),
     startWorker: (handle) => {
       const run = async ({ value }: { readonly value: Job }): Promise<void> => {
-        handle(value)
+        if (value.key !== busy.key) handle(value)
+        return Promise.resolve()
+      }
+      const runBatch = async (jobs: readonly { readonly value: Job }[]): Promise<void> => {
+        for (const { value } of jobs) handle(value)
         return Promise.resolve()
       }
       open()
-        .then(async (own) => own.work(run, { concurrency }).done)
+        .then(async (own) =>
+          mode === 'batches'
+            ? own.workBatch(runBatch, { size: concurrency, waitMs: 10 }).done
+            : own.work(run, { concurrency }).done,
+        )
         .catch(fail)
     },
   }

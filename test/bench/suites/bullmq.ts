@@ -1,6 +1,6 @@
 /**
- * Compares a Sluice queue on one broker, which syncs before it acknowledges, with BullMQ on Redis. It also compares order
- * per key with no order. `load/jobs.ts` has the workloads.
+ * Compares a Sluice queue on one broker, which syncs before it acknowledges, with BullMQ on Redis. It also compares order,
+ * batches and limits per key with plain jobs. `load/jobs.ts` has the workloads.
  */
 import { spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -12,7 +12,7 @@ import { type Metric, rowOf } from '../alternate.ts'
 import { installPackages, run, stopChild } from '../child.ts'
 import { registerCleanup } from '../cleanup.ts'
 import { startSluiceServer } from '../cluster-pair.ts'
-import type { JobResult, JobSpec } from '../load/jobs.ts'
+import type { JobMode, JobResult, JobSpec } from '../load/jobs.ts'
 import { type Row, type Suite } from '../row.ts'
 
 const packages = ['bullmq@6.9.14', 'ioredis@6.2.0']
@@ -23,27 +23,32 @@ const redisArgs = {
   defaults: [],
 } as const
 
-type Side = 'unordered' | 'ordered' | keyof typeof redisArgs
+type Side = JobMode | keyof typeof redisArgs
 type Target = Pick<JobSpec, 'server' | 'serverPids'>
-/** The results of one round, by workload and side. */
+/** The results of one round, by case and side. */
 type Round = ReadonlyMap<string, JobResult>
 
-const plan: readonly (readonly [JobSpec['work'], readonly Side[]])[] = [
-  ['flow', ['ordered', 'unordered', 'appendfsync always', 'defaults']],
-  ['paced', ['unordered', 'appendfsync always', 'defaults']],
-  ['fan-in', ['unordered', 'appendfsync always']],
-  ['backlog', ['unordered', 'ordered']],
+/** The cases: a name, a workload and its sides. */
+const plan: readonly (readonly [string, JobSpec['work'], readonly Side[]])[] = [
+  ['flow', 'flow', ['ordered', 'unordered', 'appendfsync always', 'defaults']],
+  ['paced', 'paced', ['unordered', 'appendfsync always', 'defaults']],
+  ['fan-in', 'fan-in', ['unordered', 'appendfsync always']],
+  ['backlog', 'backlog', ['unordered', 'ordered']],
+  ['batches', 'flow', ['batches', 'unordered']],
+  ['keys', 'flow', ['concurrency per key', 'rate per key', 'unordered']],
+  ['stored-keys', 'backlog', ['concurrency per key', 'unordered']],
+  ['busy-key', 'paced', ['busy', 'rate per key']],
 ]
 
-export const bullmqCases: readonly string[] = plan.map(([work]) => work)
+export const bullmqCases: readonly string[] = plan.map(([name]) => name)
 
 /**
- * Each round runs the workloads in `names`, or all, on their sides. Every second round runs the sides in reverse. The
- * backlog alone needs no Redis.
+ * Each round runs the cases in `names`, or all, on their sides. Every second round runs the sides in reverse. Only
+ * `flow`, `paced` and `fan-in` need Redis.
  */
 export function bullmq(roundCount: number, names: readonly string[]): Suite {
-  const selected = plan.filter(([work]) => names.length === 0 || names.includes(work))
-  const hasRedis = selected.some(([, sides]) => sides.includes('appendfsync always'))
+  const selected = plan.filter(([name]) => names.length === 0 || names.includes(name))
+  const hasRedis = selected.some(([, , sides]) => sides.includes('appendfsync always'))
   return async ({ isQuick }) => {
     const directory = hasRedis ? await installPackages(packages) : ''
     await using always = hasRedis
@@ -51,15 +56,10 @@ export function bullmq(roundCount: number, names: readonly string[]): Suite {
       : undefined
     await using defaults = hasRedis ? await startRedis(redisArgs.defaults, directory) : undefined
     const { bootstrap, pids: serverPids, close } = await startSluiceServer(1)
-    const sluice = (isOrdered: boolean): Target => ({
-      server: { type: 'sluice', bootstrap, isOrdered },
-      serverPids,
-    })
-    const targets = {
-      unordered: sluice(false),
-      ordered: sluice(true),
-      'appendfsync always': always?.target,
-      defaults: defaults?.target,
+    const targetOf = (side: Side): Target | undefined => {
+      if (side === 'appendfsync always') return always?.target
+      if (side === 'defaults') return defaults?.target
+      return { server: { type: 'sluice', bootstrap, mode: side }, serverPids }
     }
     const timing = isQuick
       ? { warmUpSeconds: 0.5, seconds: 1, backlogCount: 60_000 }
@@ -67,18 +67,18 @@ export function bullmq(roundCount: number, names: readonly string[]): Suite {
     const rounds: Round[] = []
     for (let index = 0; index < roundCount; index++) {
       const round = new Map<string, JobResult>()
-      for (const [work, sides] of selected)
+      for (const [name, work, sides] of selected)
         for (const side of index % 2 === 0 ? sides : sides.toReversed()) {
           const result = await runJobs({
-            ...present(targets[side], side),
+            ...present(targetOf(side), side),
             ...timing,
             // At 500 jobs/s, V8 compiles for about 25 s, and on two cores that delays the jobs.
             ...(work === 'paced' && !isQuick && { warmUpSeconds: 30 }),
             work,
             name: `jobs-${index}-${round.size}`,
           })
-          process.stderr.write(`  ${work}, ${side}: ${Math.round(result.jobsPerSecond)} jobs/s\n`)
-          round.set(`${work} ${side}`, result)
+          process.stderr.write(`  ${name}, ${side}: ${Math.round(result.jobsPerSecond)} jobs/s\n`)
+          round.set(`${name} ${side}`, result)
         }
       rounds.push(round)
     }
@@ -91,7 +91,7 @@ function rowsOf(rounds: readonly Round[]): readonly Row[] {
   const row = (
     metric: Metric,
     field: keyof JobResult,
-    work: JobSpec['work'],
+    work: string,
     [ours, theirs]: readonly [Side, Side],
   ): Row =>
     rowOf(
@@ -137,12 +137,26 @@ function rowsOf(rounds: readonly Round[]): readonly Row[] {
       work,
       ['ordered', 'unordered'],
     )
+  const againstPlain = (name: string, work: string, side: Side): Row =>
+    row({ name: `${name}, vs plain jobs`, unit: 'jobs/s' }, 'jobsPerSecond', work, [side, 'unordered'])
   return [
     ...againstRedis,
     inFlows({ name: 'Jobs sent and run', unit: 'jobs/s', goal: 2 }, 'jobsPerSecond'),
     inFlows({ name: 'CPU time per job', unit: 'µs', isLowerBetter: true }, 'cpuMicros'),
     ordered('Jobs sent and run', 'flow'),
     ordered('Stored jobs run', 'backlog'),
+    againstPlain('Jobs sent and run in batches of 100', 'batches', 'batches'),
+    againstPlain('Jobs sent and run with a concurrency for each of 10,000 keys', 'keys', 'concurrency per key'),
+    againstPlain('Jobs sent and run with a rate for each of 10,000 keys', 'keys', 'rate per key'),
+    againstPlain('Stored jobs run with a concurrency for each of 10,000 keys', 'stored-keys', 'concurrency per key'),
+    ...(['p50', 'p99'] as const).map((rank) =>
+      row(
+        { name: `Send to start behind a million jobs of one key, ${rank}, vs none`, unit: 'ms', isLowerBetter: true },
+        `${rank}Ms`,
+        'busy-key',
+        ['busy', 'rate per key'],
+      ),
+    ),
   ]
 }
 

@@ -2,6 +2,7 @@
 import { type Feature } from '../feature.ts'
 import { groups, openTransaction, transactions } from './coordinators.ts'
 import { declaredSchedules, followedJobs, orderedJobs, outboxJobs } from './job-queues.ts'
+import { keyStarts, uncountedWait } from './key-limits.ts'
 import { keyOrder } from './key-order.ts'
 import { compaction, erasure, journal, records } from './logs.ts'
 import { featureLevel, mirror, protection, quotas, schemas, security, topics } from './metadata.ts'
@@ -16,6 +17,7 @@ const features = [
   [records, compaction, erasure, groups, transactions, streams, streamsHistory],
   [queue, queueLimits, jobStatuses, scheduledRecords, schedules, deduplication, receipts],
   [orderedJobs, followedJobs, outboxJobs, declaredSchedules],
+  [keyStarts, uncountedWait],
   [tiered, table, erasedRows, restorePoints],
   [runningJob, openTransaction, journal],
 ].flat()

@@ -44,6 +44,20 @@ export const queueLimitMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
+    name: 'limits: a delivery that has not started does not count toward the rate of its key',
+    file: 'src/features/queues/core/coordinator/key-arbiter.ts',
+    find: 'rate.max - startedCount - unstartedCount',
+    replacement: 'rate.max - startedCount',
+  },
+  {
+    ...defaults,
+    name: 'limits: the starts of a key are not stored',
+    file: 'src/features/queues/broker/share/share-coordinator.ts',
+    find: 'records: [...records, ...starts], reply',
+    replacement: 'records, reply',
+  },
+  {
+    ...defaults,
     name: 'limits: a paused group delivers',
     file: 'src/features/queues/broker/share/leader-share-partition.ts',
     find: ` && !this.#claimed.config()['sluice.share.paused']`,

@@ -2,12 +2,13 @@
  * Checks the limits of one share group from what its members saw. A broker acts at some point between a request and its
  * response, so each rule counts only what is certain.
  *
- * - L1: a record is delivered only while fewer than `keyConcurrency` earlier records of its key are unfinished.
+ * - L1: with order, a record is delivered only while fewer than `keyConcurrency` earlier records of its key are unfinished.
  * - L2: members hold at most `keyConcurrency` records of a key.
  * - L3: members hold at most `concurrency` records.
  * - L4: at most `max` attempts start within any period of `intervalMs`.
  * - L5: nothing is delivered while every broker knows that the group is paused.
  * - L6: a record is not delivered once it has been discarded.
+ * - L7: at most `max` attempts of a key start within any period of `intervalMs`.
  */
 import { type QueueLimits } from '../../../../src/features/queues/core/settings/queue-settings.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
@@ -70,22 +71,24 @@ export class LimitChecker {
 
   finish(records: KeyedRecords): readonly Violation[] {
     const { concurrency = Infinity, keyConcurrency = Infinity } = this.#limits
+    const { keyOrdered, rateLimit, keyRateLimit } = this.#limits
     const said = Map.groupBy(this.#acknowledgements, ({ recordName }) => recordName)
     const holds = this.#deliveries.map((one) => this.#holdOf(one, said.get(one.recordName) ?? []))
     const keys = new Map(records.map(({ name, key }) => [name, key]))
     const keyed = holds.filter(({ delivery }) => keys.get(delivery.recordName) !== undefined)
     const byKey = Map.groupBy(keyed, ({ delivery }) => keys.get(delivery.recordName))
     const messages = {
-      L1: this.#findOvertaking(records, said),
+      L1: keyOrdered === false ? undefined : this.#findOvertaking(records, said),
       L2: [...byKey.values()].map((same) => findOverlap(same, keyConcurrency)).find(Boolean),
       L3: findOverlap(holds, concurrency),
-      L4: this.#findBurst(holds),
+      L4: this.#findBurst(holds, rateLimit),
       L5: this.#findDelivery(({ sentAtMs, atMs }) =>
         this.#pauses.some(({ fromMs, toMs }) => fromMs < sentAtMs && atMs < toMs),
       )?.concat(', while the group was paused'),
       L6: this.#findDelivery(
         ({ recordName, sentAtMs }) => sentAtMs > (this.#discards.get(recordName)?.toMs ?? Infinity),
       )?.concat(', after it was discarded'),
+      L7: [...byKey.values()].map((same) => this.#findBurst(same, keyRateLimit)).find(Boolean),
     }
     return Object.entries(messages).flatMap(([rule, message]) =>
       message === undefined ? [] : { rule, message },
@@ -151,8 +154,8 @@ export class LimitChecker {
   }
 
   /** A worker's attempt starts with its handler. That of any other member starts when the broker responds. */
-  #findBurst(holds: readonly Hold[]): string | undefined {
-    const { max = Infinity, intervalMs = 0 } = this.#limits.rateLimit ?? {}
+  #findBurst(holds: readonly Hold[], rate: QueueLimits['rateLimit']): string | undefined {
+    const { max = Infinity, intervalMs = 0 } = rate ?? {}
     const starts = holds.flatMap(({ delivery, toMs }): readonly Period[] => {
       if (delivery.lockMs === undefined) return [{ fromMs: delivery.sentAtMs, toMs: delivery.atMs }]
       const { atMs = Infinity } = this.#startOf(delivery) ?? {}

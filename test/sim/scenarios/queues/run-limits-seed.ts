@@ -1,6 +1,6 @@
 /**
  * Runs one seed of the `limits` scenario: the faults and members of the `queues` scenario, in a group that is ordered by
- * key or has a concurrency or rate limit.
+ * key or has concurrency or rate limits, as a whole or per key.
  */
 import { type Random } from '../../../../src/base/random.ts'
 import { type ClusterShape } from '../../../../src/testkit/sim/cluster-shape.ts'
@@ -25,6 +25,7 @@ function limitsShape(random: Random): LimitsShape {
   // Each bit turns on one limit.
   const kinds = 1 + stream.below(7)
   const intervalMs = 300 + stream.below(1200)
+  const perKey = random.fork('limits per key')
   return {
     ...shape,
     partitionCounts: [],
@@ -41,6 +42,8 @@ function limitsShape(random: Random): LimitsShape {
         ...((kinds & 1) !== 0 && { keyConcurrency: stream.chance(0.7) ? 1 : 2 }),
         ...((kinds & 2) !== 0 && { concurrency: 1 + stream.below(4) }),
         ...((kinds & 4) !== 0 && { rateLimit: { max: Math.ceil(intervalMs / 130), intervalMs } }),
+        ...((kinds & 1) !== 0 && perKey.chance(0.4) && { keyOrdered: false as const }),
+        ...(perKey.chance(0.4) && { keyRateLimit: { max: Math.ceil(intervalMs / 300), intervalMs } }),
       },
     },
   }

@@ -73,6 +73,7 @@ export class Tenant {
     await admin.schedules.remove(this.#topic('jobs'), name)
     for (const { scheduleId } of await admin.scheduled.list(this.#topic('jobs')))
       await admin.scheduled.cancel(scheduleId)
+    await admin.queues.setLimits(`${name}-workers`, { keyRateLimit: null })
     await admin.groups.delete(`${name}-workers`)
     const deletesGroups = random.chance(0.5)
     for (const { groupId } of deletesGroups ? await admin.groups.list() : [])
@@ -113,9 +114,12 @@ export class Tenant {
       if (++count === recordCount) break
   }
 
-  /** One job is retried through the retry topic, and then dead-lettered. */
+  /** One job is retried through the retry topic, and then dead-lettered. The starts of each key are stored for a day. */
   async #work(client: PortableClient): Promise<void> {
     const stop = new AbortController()
+    await client.admin.queues.setLimits(`${this.#name}-workers`, {
+      keyRateLimit: { max: 10, intervalMs: dayMs },
+    })
     const queue = client.queue(this.#topic('jobs'), {
       group: `${this.#name}-workers`,
       from: 'earliest',
