@@ -9,7 +9,13 @@ import { Histogram } from './histogram.ts'
 import { Window } from './window.ts'
 
 /** `busy` is `rate per key` behind a million jobs of one key. */
-export type JobMode = 'unordered' | 'ordered' | 'batches' | 'concurrency per key' | 'rate per key' | 'busy'
+export type JobMode =
+  | 'unordered'
+  | 'ordered'
+  | 'batches'
+  | 'concurrency per key'
+  | 'rate per key'
+  | 'busy'
 
 export interface JobSpec {
   readonly server:

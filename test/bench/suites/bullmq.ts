@@ -138,7 +138,10 @@ function rowsOf(rounds: readonly Round[]): readonly Row[] {
       ['ordered', 'unordered'],
     )
   const againstPlain = (name: string, work: string, side: Side): Row =>
-    row({ name: `${name}, vs plain jobs`, unit: 'jobs/s' }, 'jobsPerSecond', work, [side, 'unordered'])
+    row({ name: `${name}, vs plain jobs`, unit: 'jobs/s' }, 'jobsPerSecond', work, [
+      side,
+      'unordered',
+    ])
   return [
     ...againstRedis,
     inFlows({ name: 'Jobs sent and run', unit: 'jobs/s', goal: 2 }, 'jobsPerSecond'),
@@ -146,12 +149,24 @@ function rowsOf(rounds: readonly Round[]): readonly Row[] {
     ordered('Jobs sent and run', 'flow'),
     ordered('Stored jobs run', 'backlog'),
     againstPlain('Jobs sent and run in batches of 100', 'batches', 'batches'),
-    againstPlain('Jobs sent and run with a concurrency for each of 10,000 keys', 'keys', 'concurrency per key'),
+    againstPlain(
+      'Jobs sent and run with a concurrency for each of 10,000 keys',
+      'keys',
+      'concurrency per key',
+    ),
     againstPlain('Jobs sent and run with a rate for each of 10,000 keys', 'keys', 'rate per key'),
-    againstPlain('Stored jobs run with a concurrency for each of 10,000 keys', 'stored-keys', 'concurrency per key'),
+    againstPlain(
+      'Stored jobs run with a concurrency for each of 10,000 keys',
+      'stored-keys',
+      'concurrency per key',
+    ),
     ...(['p50', 'p99'] as const).map((rank) =>
       row(
-        { name: `Send to start behind a million jobs of one key, ${rank}, vs none`, unit: 'ms', isLowerBetter: true },
+        {
+          name: `Send to start behind a million jobs of one key, ${rank}, vs none`,
+          unit: 'ms',
+          isLowerBetter: true,
+        },
         `${rank}Ms`,
         'busy-key',
         ['busy', 'rate per key'],

@@ -43,7 +43,9 @@ function limitsShape(random: Random): LimitsShape {
         ...((kinds & 2) !== 0 && { concurrency: 1 + stream.below(4) }),
         ...((kinds & 4) !== 0 && { rateLimit: { max: Math.ceil(intervalMs / 130), intervalMs } }),
         ...((kinds & 1) !== 0 && perKey.chance(0.4) && { keyOrdered: false as const }),
-        ...(perKey.chance(0.4) && { keyRateLimit: { max: Math.ceil(intervalMs / 300), intervalMs } }),
+        ...(perKey.chance(0.4) && {
+          keyRateLimit: { max: Math.ceil(intervalMs / 300), intervalMs },
+        }),
       },
     },
   }

@@ -1,13 +1,16 @@
 /** The two APIs on which the model test runs the same operations. A job's value is its number. */
 import {
+  type Client,
+  type JobBatchHandler,
   type JobQueue,
   type JobSelector,
   type Transaction,
 } from '../../../../../src/app/sdk/index.ts'
-import { warningsTo } from '../../../client/start-cluster.ts'
 import { group, jobs } from './jobs.ts'
 import {
   attemptCount,
+  batchSize,
+  keyLimits,
   declaredBy,
   type History,
   limits,
@@ -18,6 +21,13 @@ import {
 import { outboxOf } from './outbox.ts'
 import { high, once, type QueueFixture } from './queue-fixture.ts'
 
+export interface HandledJob {
+  readonly value: unknown
+  readonly timestampMs: number
+  readonly attempt: number
+  readonly batchCount?: number
+}
+
 export interface QueueDriver extends Pick<
   JobQueue,
   'cancel' | 'retry' | 'pause' | 'resume' | 'counts'
@@ -26,9 +36,8 @@ export interface QueueDriver extends Pick<
     batch: readonly ModelJob[],
     transaction?: Transaction,
   ) => Promise<readonly { readonly id: string; readonly isDuplicate?: boolean }[]>
-  readonly work: (
-    handle: (job: { value: unknown; timestampMs: number }) => Promise<number>,
-  ) => unknown
+  /** Starts a worker, which ends with its client. */
+  readonly work: (client: Client, handle: (job: HandledJob) => Promise<number>) => Promise<unknown>
   /** Starts this version of the application, and returns the names of the schedules. */
   readonly deploy?: (version: number) => Promise<readonly string[]>
   readonly get: (id: JobSelector) => Promise<ModelJob['info']>
@@ -42,7 +51,7 @@ export const topics = { normal: jobs, high }
 /** Long enough for the retry topic, and longer than the retention. */
 export const longMs = 600_000
 const retry = { attempts: attemptCount, backoff: { initialMs: longMs, maxMs: longMs } }
-const lockMs = 15_000
+export const lockMs = 15_000
 
 export const drivers = { 'client.queue': lowerLevelDriver, 'client.jobs': jobQueueDriver }
 
@@ -50,12 +59,16 @@ function limitsOf(has: Has) {
   return {
     ...(has('concurrency') && { concurrency: limits.concurrency }),
     ...(has('rateLimit') && { rateLimit: limits.rateLimit }),
+    ...(has('keyLimits') && (has('order') ? { keyRateLimit: keyLimits.keyRateLimit } : keyLimits)),
   }
 }
 
 async function lowerLevelDriver(on: QueueFixture, has: Has): Promise<QueueDriver> {
   const { queues } = on
-  await queues.setLimits('g', { ...(has('order') && { keyConcurrency: 1 }), ...limitsOf(has) })
+  await queues.setLimits('g', {
+    ...(has('order') ? { keyConcurrency: 1 } : { keyOrdered: false }),
+    ...limitsOf(has),
+  })
   const options = { concurrency: 2, results: has('results'), deadLetter: 'jobs.dead', retry }
   return {
     add: async (batch, transaction) =>
@@ -70,8 +83,12 @@ async function lowerLevelDriver(on: QueueFixture, has: Has): Promise<QueueDriver
           }),
         ),
       ),
-    work: (handle) =>
-      on.work(handle, options, { lockMs, ...(has('priorities') && { priorities }) }),
+    work: async (client, handle) => {
+      const levels = has('priorities') && { priorities }
+      const queue = client.queue(jobs, { ...group, lockMs, stopTimeoutMs: 10, ...levels })
+      const done = queue.run(async (job, { attempt }) => handle({ ...job, attempt }), options)
+      return Promise.resolve({ done })
+    },
     get: async (id) => queues.getJob(jobs, id, group),
     counts: async () => queues.countJobs(jobs, group),
     cancel: async (id) => queues.cancelJob(jobs, id, group),
@@ -84,9 +101,10 @@ async function lowerLevelDriver(on: QueueFixture, has: Has): Promise<QueueDriver
 }
 
 async function jobQueueDriver(on: QueueFixture, has: Has, history: History): Promise<QueueDriver> {
+  const keyOf = (number: number): string => history.jobs[number]?.key ?? ''
   const options = {
     ...limitsOf(has),
-    ...(has('order') && { orderBy: (number: number) => history.jobs[number]?.key ?? '' }),
+    ...(has('order') ? { orderBy: keyOf } : has('keyLimits') && { keyBy: keyOf }),
     ...(has('priorities') && { priorities }),
     ...(has('deduplication') && { deduplicationWindowMs: 3_600_000 }),
     results: has('results'),
@@ -124,13 +142,21 @@ async function jobQueueDriver(on: QueueFixture, has: Has, history: History): Pro
               return { priority: level, uniqueId, deduplicationId, delayMs, ttlMs, transaction }
             },
           ),
-    work: async (handle) => {
-      const client = on.cluster.client({ logger: warningsTo(() => undefined) })
-      return (await client.jobs('jobs', options)).work(handle, {
-        concurrency: 2,
-        lockMs,
-        stopTimeoutMs: 10,
-      })
+    work: async (client, handle) => {
+      const own = await client.jobs<number>('jobs', options)
+      const given = { concurrency: 2, lockMs, stopTimeoutMs: 10 }
+      if (!has('batches'))
+        return own.work(
+          async ({ value, timestampMs }, { attempt }) => handle({ value, timestampMs, attempt }),
+          given,
+        )
+      const settleAll: JobBatchHandler<number> = async (batch) =>
+        Promise.all(
+          batch.map(async ({ value, timestampMs, attempt, complete, fail }) =>
+            handle({ value, timestampMs, attempt, batchCount: batch.length }).then(complete, fail),
+          ),
+        )
+      return own.workBatch(settleAll, { ...given, size: batchSize, waitMs: 100 })
     },
     get: queue.get.bind(queue),
     counts: queue.counts.bind(queue),

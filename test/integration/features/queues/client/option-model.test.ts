@@ -1,14 +1,25 @@
 /**
- * Runs a queue with a random subset of its options through random operations and broker failures, and checks the promise
+ * Runs a queue with a random subset of its options through random operations and crashes of brokers and workers, and checks the promise
  * of every chosen option (`option-model.ts`). `QUEUE_SEEDS=100-400` runs other seeds.
  */
 import { expect, onTestFailed, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../../../../src/base/random.ts'
 import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
+import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
+import { interceptedClient, warningsTo } from '../../../client/start-cluster.ts'
 import { jobs } from './jobs.ts'
-import { drivers, longMs, type QueueDriver, topics } from './option-drivers.ts'
 import {
+  drivers,
+  type HandledJob,
+  lockMs,
+  longMs,
+  type QueueDriver,
+  topics,
+} from './option-drivers.ts'
+import {
+  type Attempt,
+  attemptCount,
   backlogCount,
   expectCommonPromises,
   expectCounts,
@@ -40,11 +51,19 @@ const operations = [
   'pause',
   'addPartition',
   'failOver',
+  'crashWorker',
   'deploy',
 ] as const
 
 function pick<T>(random: Random, items: readonly T[]): T {
   return present(items[random.below(items.length)], 'an item')
+}
+
+/** The process of a worker. Once it has crashed, no request leaves it and no handler runs. */
+interface WorkerProcess {
+  readonly close: () => Promise<void>
+  readonly attempts: Attempt[]
+  hasCrashed: boolean
 }
 
 class Run {
@@ -54,6 +73,8 @@ class Run {
   readonly #options: readonly OptionName[]
   readonly #random: Random
   readonly #transactional: QueueFixture['producer']
+  readonly #workers: WorkerProcess[] = []
+  #crashedAtMs = -Infinity
   #partitionCount = 3
   #down: number | undefined
 
@@ -88,7 +109,7 @@ class Run {
       )
       await this.#write(backlog)
     }
-    for (let count = 0; count < 2; count++) await this.#queue.work(async (job) => this.#handle(job))
+    for (let count = 0; count < 2; count++) await this.#startWorker()
     const { attempts, jobs: sent } = this.history
     await on.cluster.waitUntil(() => attempts.length >= sent.length, { timeoutMs: 120_000 })
   }
@@ -132,7 +153,9 @@ class Run {
         key: pick(random, ['a', 'b', 'c']),
         level: pick(random, this.#levels()),
         plan: random.chance(0.6)
-          ? 'succeeds'
+          ? draws('waits', 0.3)
+            ? 'waits'
+            : 'succeeds'
           : pick(random, [
               'fails-briefly',
               'fails-briefly',
@@ -228,7 +251,10 @@ class Run {
   async count(): Promise<void> {
     const wasPaused = this.history.pauses.at(-1)?.toMs === Infinity
     if (!wasPaused) await this.pause()
-    await this.#on.cluster.advance(restMs)
+    // A failover renews the locks of a crashed worker once.
+    await this.#on.cluster.advance(
+      this.#crashedAtMs > this.#nowMs() - 4 * lockMs ? restMs + 2 * lockMs : restMs,
+    )
     const check = async (): Promise<void> => {
       expectCounts(this.history, await this.#queue.counts(), this.#nowMs())
     }
@@ -275,6 +301,48 @@ class Run {
     await this.#on.cluster.kill(this.#down)
   }
 
+  /** Twice at most, so that crashes alone use up no job's attempts. */
+  async crashWorker(): Promise<void> {
+    if (!this.#has('crashes') || this.#workers.length >= 4) return
+    await this.send()
+    await this.#on.cluster.advance(this.#random.below(500))
+    const worker = pick(
+      this.#random,
+      this.#workers.filter(({ hasCrashed }) => !hasCrashed),
+    )
+    worker.hasCrashed = true
+    this.#crashedAtMs = this.#nowMs()
+    for (const attempt of worker.attempts.filter(({ endMs }) => endMs === Infinity))
+      Object.assign(attempt, { endMs: this.#crashedAtMs, succeeds: false })
+    await this.#startWorker()
+    // Its last fetches may still acquire jobs.
+    await this.#on.cluster.advance(prefetchMs)
+    for (const job of this.#accepted())
+      if ((await this.#queue.get(job.id ?? ''))?.state === 'running') job.wasInCrash = true
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#workers.map(async ({ close }) => close()))
+  }
+
+  async #startWorker(): Promise<void> {
+    const client = interceptedClient(
+      this.#on.cluster,
+      async (_api, forward) =>
+        worker.hasCrashed ? reject('BROKER_NOT_AVAILABLE', 'crashed') : forward(),
+      { logger: warningsTo(() => undefined) },
+    )
+    const worker: WorkerProcess = {
+      close: async () => client.close(),
+      attempts: [],
+      hasCrashed: false,
+    }
+    this.#workers.push(worker)
+    await this.#queue.work(client, async (job) =>
+      worker.hasCrashed ? -1 : this.#handle(job, worker),
+    )
+  }
+
   /** Looks up each job until it has ended. Retention deletes finished jobs meanwhile. */
   async end(): Promise<void> {
     const { cluster, admin } = this.#on
@@ -305,23 +373,36 @@ class Run {
     job.info = await this.#queue.get(job.id ?? '')
   }
 
-  async #handle({ value, timestampMs }: { value: unknown; timestampMs: number }): Promise<number> {
+  async #handle(handled: HandledJob, worker: WorkerProcess): Promise<number> {
+    const { value, timestampMs, attempt: number, batchCount = 1 } = handled
     const job = present(this.history.jobs[Number(value)], 'a sent job')
     const { plan, isRevived = false } = job
-    const hasFailed = this.history.attempts.some((one) => one.job === job)
-    const succeeds = plan === 'succeeds' || isRevived || (hasFailed && plan !== 'dies')
+    const earlierCount = this.history.attempts.filter((one) => one.job === job).length
+    const failureCount = {
+      succeeds: 0,
+      'fails-briefly': 1,
+      'fails-for-long': 1,
+      waits: attemptCount + 1,
+      dies: Infinity,
+    }[plan]
+    const succeeds = isRevived || earlierCount >= failureCount
     const attempt = {
       job,
       timestampMs,
       isRevived,
       succeeds,
+      number,
+      batchCount,
       startMs: this.#nowMs(),
       endMs: Infinity,
     }
-    this.history.attempts.push(attempt)
+    for (const { attempts } of [this.history, worker]) attempts.push(attempt)
     await this.#on.sleep(pick(this.#random, [30, 100, 400]))
-    attempt.endMs = this.#nowMs()
-    if (!succeeds) throw new RetryAfterError(plan === 'fails-for-long' ? longMs : 50)
+    attempt.endMs = Math.min(attempt.endMs, this.#nowMs())
+    const isLong =
+      plan === 'fails-for-long' || (plan === 'waits' && earlierCount === 2 && job.number % 3 === 0)
+    if (!succeeds)
+      throw new RetryAfterError(isLong ? longMs : 50, { usesAttempt: plan !== 'waits' })
     return job.number
   }
 
@@ -398,7 +479,10 @@ const cases = Array.from({ length: lastSeed - firstSeed + 1 }, (_, index) => {
   const random = seededRandom(seed)
   const api = seed % 8 < 4 ? 'client.queue' : 'client.jobs'
   const options = optionNames
-    .filter((name) => !['uniqueId', 'outbox', 'schedules'].includes(name) || api === 'client.jobs')
+    .filter(
+      (name) =>
+        !['uniqueId', 'outbox', 'schedules', 'batches'].includes(name) || api === 'client.jobs',
+    )
     .filter(() => seed % 4 === 0 || random.chance(0.5))
   return [seed, `${api} with ${options.join(', ')}`, { api, options, random }] as const
 })
@@ -419,7 +503,7 @@ test.each(sample(cases))(
       deployments: [],
     }
     const queue = await drivers[api](on, (option) => options.includes(option), history)
-    const run = new Run(on, options, random, { queue, history })
+    await using run = new Run(on, options, random, { queue, history })
     const steps: string[] = []
     onTestFailed(() => {
       const sent = run.history.jobs

@@ -23,10 +23,16 @@ export const optionNames = [
   'uniqueId',
   'outbox',
   'schedules',
+  'keyLimits',
+  'batches',
+  'waits',
+  'crashes',
 ] as const
 export type OptionName = (typeof optionNames)[number]
 
 export const limits = { concurrency: 3, rateLimit: { max: 10, intervalMs: 500 }, ttlMs: 2500 }
+export const keyLimits = { keyConcurrency: 2, keyRateLimit: { max: 3, intervalMs: 700 } }
+export const batchSize = 3
 export const attemptCount = 5
 export const priorities = { high: 9, normal: 1 }
 /** The jobs of each level that are queued before the first start. The last one has a separate key. */
@@ -39,7 +45,7 @@ export interface ModelJob {
   readonly number: number
   readonly key: string
   readonly level: keyof typeof priorities
-  readonly plan: 'succeeds' | 'fails-briefly' | 'fails-for-long' | 'dies'
+  readonly plan: 'succeeds' | 'fails-briefly' | 'fails-for-long' | 'dies' | 'waits'
   readonly deduplicationId?: string
   readonly uniqueId?: string
   readonly delayMs?: number
@@ -57,6 +63,8 @@ export interface ModelJob {
   /** The job was cancelled before it had reached its topic. */
   wasScheduled?: boolean
   purgedAtMs?: number
+  /** A worker that crashed may have held it. That used an attempt, and may have lost its acknowledgement. */
+  wasInCrash?: boolean
   /** The lookup at the end. */
   info?: Pick<JobInfo, 'state' | 'result'> | undefined
 }
@@ -66,7 +74,11 @@ export interface Attempt {
   readonly startMs: number
   readonly timestampMs: number
   readonly isRevived: boolean
-  readonly succeeds: boolean
+  /** False if its worker crashed before it ended. */
+  succeeds: boolean
+  /** The size of its batch, and the attempt number that the handler was given. */
+  readonly batchCount: number
+  readonly number: number
   endMs: number
 }
 
@@ -133,6 +145,36 @@ export const promises: Readonly<Record<OptionName, (history: History) => void>> 
       'starts per interval',
     ).toBeLessThanOrEqual(max)
   },
+  keyLimits: ({ attempts }) => {
+    const { max, intervalMs } = keyLimits.keyRateLimit
+    for (const [key, own] of Map.groupBy(attempts, ({ job }) => job.key)) {
+      expect(peakOf(own), `jobs of ${key} at once`).toBeLessThanOrEqual(keyLimits.keyConcurrency)
+      expect(
+        peakOf(own, ({ startMs }) => startMs + intervalMs),
+        `starts of ${key} per interval`,
+      ).toBeLessThanOrEqual(max)
+    }
+  },
+  batches: ({ attempts }) => {
+    expect(
+      Math.max(...attempts.map(({ batchCount }) => batchCount)),
+      'the largest batch',
+    ).toBeOneOf([2, batchSize])
+  },
+  waits: (history) => {
+    expectNone(
+      history,
+      'no wait uses an attempt',
+      ({ job, number }) => job.plan === 'waits' && job.wasInCrash !== true && number > 1,
+    )
+  },
+  crashes: (history) => {
+    expectNone(
+      history,
+      'no job exceeds its attempts',
+      ({ job, number }) => job.wasInCrash !== true && number > attemptCount,
+    )
+  },
   deduplication: (history) => {
     expectNone(history, 'no duplicate runs', ({ job }) => job.exclusion === 'duplicate')
   },
@@ -198,13 +240,13 @@ function possibleStates(
     (one) => one.job === job && one.isRevived === (job.isRevived ?? false),
   )
   const unstarted = (job.notBeforeMs ?? 0) > nowMs ? 'scheduled' : 'waiting'
-  const failed = own.length >= attemptCount ? 'dead' : 'retrying'
+  const failed = own.length >= attemptCount && job.plan !== 'waits' ? 'dead' : 'retrying'
   const started = own.some(({ succeeds }) => succeeds) ? 'completed' : failed
   const state = own.length === 0 ? unstarted : started
-  const states: readonly JobState[] =
-    job.ttlMs !== undefined && (state === 'waiting' || state === 'retrying')
-      ? [state, 'dead']
-      : [state]
+  const states: JobState[] = [state]
+  if (job.ttlMs !== undefined && (state === 'waiting' || state === 'retrying')) states.push('dead')
+  if (job.plan === 'waits' && state === 'retrying') states.push('waiting')
+  if (job.wasInCrash === true) states.push('retrying', 'dead')
   if (job.purgedAtMs === undefined) return states
   // A purge also forgets the completed jobs without a status.
   return [...states.filter((one) => one === 'completed' || one === 'dead'), 'cancelled', undefined]
@@ -221,7 +263,7 @@ export function expectCounts(history: History, counts: JobCounts, nowMs: number)
   expect(counts, 'the counts').toEqual(Object.fromEntries(nearest))
 }
 
-/** What holds with any options. No worker crashes, so no job succeeds twice. */
+/** What holds with any options. Only a crash of its worker makes a job succeed twice. */
 export function expectCommonPromises(history: History): void {
   const { jobs, attempts, pauses, deadLetters } = history
   expectNone(history, 'no job starts in a pause', ({ startMs }) =>
@@ -244,7 +286,8 @@ export function expectCommonPromises(history: History): void {
       expect(job.info?.state, about).toBe('cancelled')
       continue
     }
-    const successCount = attempts.filter((one) => one.job === job && one.succeeds).length
+    const successes = attempts.filter((one) => one.job === job && one.succeeds)
+    const successCount = Math.min(successes.length, job.wasInCrash === true ? 1 : Infinity)
     const mayDie = job.ttlMs !== undefined || (job.plan === 'dies' && job.isRevived !== true)
     // A job that succeeded without a status is unknown once retention has deleted it.
     expect(

@@ -28,7 +28,11 @@ test.each([
 ])('a new coordinator counts a stored start too long, never too briefly: %o', (given) => {
   const { intervalMs, sinceWriteMs, countedForMs } = given
   const [table, rates] = [new KeyStartsTable(), new KeyRates()]
-  const written = new KeyRates().recordOf({ table, groupId: 'g', now: at(0) }, 2 ** 47, once(intervalMs))
+  const written = new KeyRates().recordOf(
+    { table, groupId: 'g', now: at(0) },
+    2 ** 47,
+    once(intervalMs),
+  )
   const { key, value } = shareStateCodec.encode(written)
   const read = shareStateCodec.decode({ key, value })
   expect(read).toEqual(written)
