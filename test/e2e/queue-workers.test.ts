@@ -211,13 +211,14 @@ test(
     await working
     const limits = async (...flags: string[]) =>
       cli('queue', 'limits', 'resize', '--json', ...flags)
-    await limits('--concurrency', '3', '--key-concurrency', '1')
+    await limits('--concurrency', '3', '--key-concurrency', '1', '--key-rate', '5/1s')
     expect(JSON.parse((await limits('--rate', '100/2m', '--concurrency', 'off')).stdout)).toEqual({
       group: 'resize',
       isPaused: true,
       concurrency: null,
       rateLimit: { max: 100, intervalMs: 120_000 },
       keyConcurrency: 1,
+      keyRateLimit: { max: 5, intervalMs: 1000 },
     })
     for (const rate of ['100', '0/s', '1/0s', '1/2d'])
       expect((await limits('--rate', rate)).status).toBe(2)

@@ -421,15 +421,15 @@ export const failures: {
     ...retentionFailures,
     'lookahead-full': [
       {
-        name: 'the first job of a key with a large backlog is in a long backoff',
+        name: 'as many keys as the lookahead allows have a job in a long backoff',
         alert: 'QueueLookaheadFull',
         says: /A queue on orders has so many jobs waiting for their keys/,
         provoke: async ({ client, brokers }) => {
           await client.admin.alterConfig(shareGroup, {
             'sluice.share.key.concurrency': '1',
-            'sluice.share.key.lookahead': '3',
+            'sluice.share.key.lookahead': '1',
           })
-          const records = ['a', 'a', 'a', 'b'].map((key) => ({ key, value: 'x' }))
+          const records = ['a', 'a', 'b'].map((key) => ({ key, value: 'x' }))
           await client.producer().sendMany('orders', records)
           const queue = client.queue('orders', { group: shareGroup.name })
           let hasFailed = false

@@ -17,6 +17,7 @@ import { keySettingsOf, releaseBackoffMs } from '../../core/share-config.ts'
 import { type OrderedShare } from '../../core/health.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
 import { type Acquisition, type FetchBudget } from '../../core/partition/acquisition.ts'
+import { isOnlyOrdered } from '../../core/partition/availability.ts'
 import { KeyLocks } from '../../core/partition/key-locks.ts'
 import { PermitAllowance, type PermitRequest } from '../../core/partition/permit-allowance.ts'
 import { type GroupJobChanges, PendingJobChanges } from '../../core/partition/job-changes.ts'
@@ -206,12 +207,12 @@ export class LeaderSharePartition {
 
   /** Identifies the queue in key locks. Undefined if records need none. */
   queueHash(): number | undefined {
-    const { byKey, order } = this.state
+    const { byKey } = this.state
     if (byKey === undefined || !this.#isQueue) return undefined
     // Without order, a job may continue in a retry topic of any name, so all topics of the group share their keys.
     if (!byKey.settings.isOrdered) return 0
     const hash = queueHashOf(this.#deps.metadata.current(), this.hosted.topicName)
-    return hash ?? (order === undefined ? 0 : undefined)
+    return hash ?? (isOnlyOrdered(byKey.settings) ? undefined : 0)
   }
 
   /** Must be called after every outside change to `state`. */

@@ -78,7 +78,12 @@ export class ShareReader {
 
   /** Whether keys should be read. */
   hasKeys(isolation: Isolation): boolean {
-    return this.#nextToIndex(isolation) !== undefined
+    const share = this.#share
+    if (share.state.byKey === undefined || !share.isDelivering()) return false
+    return (
+      this.#nextToIndex(isolation) !== undefined ||
+      share.state.needsFairForm(share.endOf(isolation), share.rules())
+    )
   }
 
   async acquire(call: ReadCall): Promise<{
@@ -141,6 +146,8 @@ export class ShareReader {
 
   /** Reads keys first, so that one pass acquires the unblocked and the new records. Returns the last read. */
   async #index({ isolation, context }: ReadCall): Promise<ReadResult> {
+    const share = this.#share
+    share.state.adaptForm(share.endOf(isolation), share.rules())
     let last: ReadResult
     for (let count = 0; count < readCountMax && last?.error === undefined; count++) {
       const from = this.#nextToIndex(isolation)

@@ -1,6 +1,7 @@
 /**
  * Decides which records of a share-partition can be acquired. `SharePartition` has one such object: the unordered form
- * here, `OrderedAvailability` if its group is only ordered by key, or `FairAvailability` if it has other limits per key.
+ * here, `OrderedAvailability` if its group is only ordered by key, or `FairAvailability` if it has other limits per key or
+ * a large backlog of one.
  */
 import { type KeyRate, releaseWaitMsMax } from '../api/share-groups.ts'
 import { type ReadKeys } from './key-order.ts'
@@ -46,6 +47,11 @@ export interface KeySettings {
   readonly rate?: KeyRate | undefined
   /** Bounds what the leader keeps in memory while it looks for other keys. */
   readonly lookaheadCount: number
+}
+
+/** Whether order is a group's only limit per key. A partition can enforce that alone. */
+export function isOnlyOrdered(settings: KeySettings | undefined): boolean {
+  return settings?.isOrdered === true && settings.rate === undefined
 }
 
 /** The cursor of the share-partition, which indexing moves. */

@@ -23,6 +23,7 @@ import {
 import {
   type Availability,
   type AvailabilityRules,
+  isOnlyOrdered,
   type KeyedAvailability,
   type KeySettings,
   unorderedAvailability,
@@ -120,7 +121,7 @@ export class SharePartition {
     return this.#byKey
   }
 
-  /** Undefined unless order is the group's only limit per key. */
+  /** Undefined unless the ordered form is in use. */
   get order(): OrderedAvailability | undefined {
     return this.#byKey instanceof OrderedAvailability ? this.#byKey : undefined
   }
@@ -128,11 +129,23 @@ export class SharePartition {
   /** Sets or removes the limits per key. After a change, all keys are read again. */
   setKeyLimits(settings: KeySettings | undefined): void {
     if (JSON.stringify(settings) === JSON.stringify(this.#byKey?.settings)) return
-    const cursor = { at: () => this.#cursor, advanceTo: this.#advanceTo.bind(this) }
-    const isOnlyOrdered = settings?.isOrdered === true && settings.rate === undefined
-    const Form = isOnlyOrdered ? OrderedAvailability : FairAvailability
-    this.#byKey = settings && new Form(this.#open, cursor, settings)
-    this.#availability = this.#byKey ?? unorderedAvailability(this.#open)
+    this.#useForm(isOnlyOrdered(settings) ? OrderedAvailability : FairAvailability, settings)
+  }
+
+  /** Whether blocked records fill the lookahead of the ordered form, so that it reaches no key before `end`. */
+  needsFairForm(end: number, rules: ShareRules): boolean {
+    const { order } = this
+    if (order === undefined || order.firstUnindexed() >= end || !order.isLookaheadFull())
+      return false
+    return this.next(0, { ...rules, openCountMax: Infinity }) === undefined
+  }
+
+  /** An ordered group uses the fair form from then until its backlog is gone, because that form costs more for each job. */
+  adaptForm(end: number, rules: ShareRules): void {
+    const { settings } = this.#byKey ?? {}
+    if (this.needsFairForm(end, rules)) this.#useForm(FairAvailability, settings)
+    else if (this.order === undefined && isOnlyOrdered(settings) && this.#open.count === 0)
+      this.#useForm(OrderedAvailability, settings)
   }
 
   /** Whether a key waits for its turn, with a record that `next` does not know yet. */
@@ -353,6 +366,15 @@ export class SharePartition {
       open,
       ...(needsVersion1 && { startedCount: this.#startedCount }),
     }
+  }
+
+  #useForm(
+    Form: typeof OrderedAvailability | typeof FairAvailability,
+    settings: KeySettings | undefined,
+  ): void {
+    const cursor = { at: () => this.#cursor, advanceTo: this.#advanceTo.bind(this) }
+    this.#byKey = settings && new Form(this.#open, cursor, settings)
+    this.#availability = this.#byKey ?? unorderedAvailability(this.#open)
   }
 
   #reserveCount(countMax: number, rules: ShareRules): number {

@@ -54,7 +54,7 @@ export const queueLimitSettings = {
   'sluice.share.key.lookahead': int(
     'dynamic',
     20_000,
-    'With limits per key: the number of keys with unfinished records in a partition beyond which its leader stops looking for other keys. If order is the only such limit, it counts the records instead.',
+    'With an order or limits per key: the number of keys with unfinished records in a partition beyond which its leader stops looking for other keys.',
     { min: 1, max: 100_000 },
   ),
 } as const

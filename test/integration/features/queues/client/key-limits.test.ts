@@ -68,6 +68,7 @@ async function open(name: string, options: JobQueueOptions<Task>) {
 test.each([
   ['concurrency', { keyBy, keyConcurrency: 2 }],
   ['rate', { keyBy, keyRateLimit: { max: 5, intervalMs: 1000 } }],
+  ['only-ordered', { orderBy: keyBy }],
   ['ordered', { orderBy: keyBy, keyRateLimit: { max: 5, intervalMs: 1000 } }],
 ] as const)('a backlog of 100,000 jobs delays no other key: %s', async (name, options) => {
   const { queue, starts, work } = await open(`backlog-${name}`, options)

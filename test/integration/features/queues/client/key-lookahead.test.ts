@@ -42,41 +42,51 @@ test('a job behind many keys in a long backoff is reached at about 4,000 jobs pe
   expect(Math.max(...startsMs) - Math.min(...startsMs)).toBeCloseTo(2000, -3)
 })
 
-test('every key keeps its order through retries, pauses and a failover', async () => {
-  const name = 'failover'
-  const [topic, sent] = [{ ...jobs, name }, backlog(1200)]
-  await client.admin.createTopic(name, { partitions: 1 })
-  await client.admin.queues.setLimits(name, { keyConcurrency: 1 })
-  await client.producer({ compression: 'gzip' }).sendMany(topic, sent)
-  const done: typeof sent = []
-  const busyKeys = new Set<string>()
-  let overlapCount = 0
-  const queues = numbers(2).map(() => client.queue(topic, { group: name }))
-  const runs = queues.map(async (queue) =>
-    queue.run(
-      async ({ key, value }, { attempt }) => {
-        if (busyKeys.has(key)) overlapCount += 1
-        busyKeys.add(key)
-        await sleep(client.connection().ports.clock, 20)
-        busyKeys.delete(key)
-        if (attempt === 1 && Number(value) % 7 === 0) throw new RetryAfterError(300)
-        done.push({ key, value })
-      },
-      { concurrency: 32 },
-    ),
-  )
-  await cluster.waitUntil(() => done.length >= 300)
-  await cluster.kill(await cluster.leaderOf(name))
-  await cluster.waitUntil(() => new Set(done.map(({ value }) => value)).size === sent.length)
-  await Promise.all([...queues.map(async (queue) => queue.close()), ...runs])
-  // A job whose acknowledgement was lost may run again, but before the next job of its key.
-  const byKey = (all: typeof sent) =>
-    new Map(
-      Array.from(
-        Map.groupBy(all, ({ key }) => key),
-        ([key, ofKey]) => [key, ofKey.filter(({ value }, at) => value !== ofKey[at - 1]?.value)],
+// With the small lookahead, the leader changes between its two ways of finding keys.
+test.each([20_000, 160])(
+  'every key keeps its order through retries, pauses and a failover, with a lookahead of %i',
+  async (lookahead) => {
+    const name = `failover-${lookahead}`
+    await client.admin.alterConfig(
+      { type: 'group', name },
+      { 'sluice.share.key.lookahead': String(lookahead) },
+    )
+    const [topic, sent] = [{ ...jobs, name }, backlog(1200)]
+    await client.admin.createTopic(name, { partitions: 1 })
+    await client.admin.queues.setLimits(name, { keyConcurrency: 1 })
+    await client.producer({ compression: 'gzip' }).sendMany(topic, sent)
+    const done: typeof sent = []
+    const busyKeys = new Set<string>()
+    let overlapCount = 0
+    const queues = numbers(2).map(() => client.queue(topic, { group: name }))
+    const runs = queues.map(async (queue) =>
+      queue.run(
+        async ({ key, value }, { attempt }) => {
+          if (busyKeys.has(key)) overlapCount += 1
+          busyKeys.add(key)
+          await sleep(client.connection().ports.clock, 20)
+          busyKeys.delete(key)
+          if (attempt === 1 && Number(value) % 7 === 0) throw new RetryAfterError(300)
+          done.push({ key, value })
+        },
+        { concurrency: 32 },
       ),
     )
-  expect(byKey(done)).toEqual(byKey(sent))
-  expect(overlapCount).toBe(0)
-})
+    await cluster.waitUntil(() => done.length >= 300)
+    const leader = await cluster.leaderOf(name)
+    await cluster.kill(leader)
+    await cluster.waitUntil(() => new Set(done.map(({ value }) => value)).size === sent.length)
+    await Promise.all([...queues.map(async (queue) => queue.close()), ...runs])
+    await cluster.start(leader)
+    // A job whose acknowledgement was lost may run again, but before the next job of its key.
+    const byKey = (all: typeof sent) =>
+      new Map(
+        Array.from(
+          Map.groupBy(all, ({ key }) => key),
+          ([key, ofKey]) => [key, ofKey.filter(({ value }, at) => value !== ofKey[at - 1]?.value)],
+        ),
+      )
+    expect(byKey(done)).toEqual(byKey(sent))
+    expect(overlapCount).toBe(0)
+  },
+)
