@@ -52,7 +52,8 @@ export class FetchWatch implements IdlePartitions {
   #image: MetadataImage | undefined
   #readAllAtMs = -Infinity
   /** Set during a wait. */
-  #wake: (() => void) | undefined
+  #onEnd: ((isExpired: boolean) => void) | undefined
+  #cancelDelay: (() => void) | undefined
 
   constructor(deps: BrokerDeps, request: FetchRequest) {
     this.#deps = deps
@@ -154,16 +155,8 @@ export class FetchWatch implements IdlePartitions {
         return
       }
     if (this.#watched.size < this.#seen.length) this.#watchAll()
-    const end = (isExpired: boolean): void => {
-      this.#wake = undefined
-      onEnd(isExpired)
-    }
-    const cancel = this.#deps.purgatory.delayUntil(deadlineAtMs, signal, end.bind(undefined, true))
-    if (cancel !== undefined)
-      this.#wake = () => {
-        cancel()
-        end(false)
-      }
+    this.#onEnd = onEnd
+    this.#cancelDelay = this.#deps.purgatory.delayUntil(deadlineAtMs, signal, this.#expire)
   }
 
   close(): void {
@@ -185,7 +178,20 @@ export class FetchWatch implements IdlePartitions {
     if (seen === undefined) return
     seen.hosted = hosted
     this.#isIdle[seen.index] = false
-    if (this.#wake !== undefined && this.#hasUpdate(seen)) this.#wake()
+    if (this.#cancelDelay === undefined || !this.#hasUpdate(seen)) return
+    this.#cancelDelay()
+    this.#endWait(false)
+  }
+
+  readonly #expire = (): void => {
+    this.#endWait(true)
+  }
+
+  #endWait(isExpired: boolean): void {
+    const onEnd = this.#onEnd
+    this.#onEnd = undefined
+    this.#cancelDelay = undefined
+    onEnd?.(isExpired)
   }
 
   /** Whether reading the partition again would return something else. */
