@@ -5,13 +5,18 @@
  *
  * Small appends are copied out of the network frame that they arrived in, because a view would keep the entire 1 MiB
  * frame alive. They are packed into chunks in arrival order regardless of their log, so that ten thousand logs do not
- * hold a chunk each. A chunk that a reader has seen is never recycled, and is left to the garbage collector.
+ * hold a chunk each. A chunk that a reader has seen is never reused, but is freed once its readers have released it.
  * A replay would pay a cache miss for each such append, so consecutive ones of a log are later *gathered* in one buffer.
  *
  * A large append keeps its frame, and releases it on eviction (`base/buffer-refcount.ts`). Each read retains it too.
  */
 import { assert, present } from '../../../base/assert.ts'
-import { freeBuffer, releaseSlice, retainSlice } from '../../../base/buffer-refcount.ts'
+import {
+  freeBuffer,
+  releaseSlice,
+  retainSlice,
+  trackBuffer,
+} from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type Writable } from '../../../base/writable.ts'
 import { type CacheMode } from '../../../ports/file-store.ts'
@@ -28,7 +33,8 @@ import {
 const chunkBytes = 256 * 1024
 /** A larger append is copied to a separate buffer instead of a chunk. */
 const chunkedBytesMax = chunkBytes / 8
-const freeChunksMax = 64
+/** Of each of the two kinds. */
+const freeChunksMax = 32
 /** A read copies this many consecutive small appends into one slice, which costs less than passing on a view of each. */
 const packing = { entriesMin: 8, entryBytesMax: 2048 } as const
 /** A view that covers at least this fraction of its buffer is kept. A smaller one is copied. */
@@ -47,10 +53,14 @@ const cachedEntriesMax = 32_768
 const emptyBytes = new Uint8Array(0)
 
 interface Chunk {
+  readonly list: ChunkList
   readonly bytes: Uint8Array
   entryCount: number
-  /** True if a reader or a write may still reference the chunk. */
-  isShared: boolean
+  usedBytes: number
+  /** True if a reader may still reference the chunk. */
+  isRead: boolean
+  /** True if a write may still reference the chunk, which only the garbage collector can then free. */
+  isTruncated: boolean
 }
 
 /** A buffer that cached entries view. It keeps the size, because a freed buffer has none. */
@@ -76,43 +86,71 @@ export interface TailEntry {
   cachedAtMs: number
 }
 
-/** Allocates and recycles the chunks of one directory. */
+/**
+ * Allocates and recycles the chunks of one directory. Left to the garbage collector, they would cause a full collection
+ * for every 64 MiB. Counting the readers of a tiny append costs more than its share of that, and not all of them release
+ * it, so tiny appends have separate chunks.
+ */
 export class ChunkPool {
-  readonly #free: Uint8Array[] = []
-  #chunk: Chunk | undefined
-  #usedBytes = 0
+  readonly #tiny = new ChunkList(false)
+  readonly #counted = new ChunkList(true)
 
-  /** Copies bytes into the current chunk. */
+  /** Copies bytes into a current chunk. */
   copy(bytes: Uint8Array): { readonly chunk: Chunk; readonly copy: Uint8Array } {
-    let chunk = this.#chunk
-    if (chunk === undefined || this.#usedBytes + bytes.length > chunkBytes) {
-      const full = chunk
-      chunk = {
-        bytes: this.#free.pop() ?? new Uint8Array(chunkBytes),
-        entryCount: 0,
-        isShared: false,
-      }
-      this.#chunk = chunk
-      this.#usedBytes = 0
-      if (full !== undefined) this.#recycle(full)
-    }
-    const at = this.#usedBytes
+    const list = bytes.length <= packing.entryBytesMax ? this.#tiny : this.#counted
+    const chunk = list.withSpaceFor(bytes.length)
+    const at = chunk.usedBytes
     chunk.bytes.set(bytes, at)
     chunk.entryCount += 1
-    this.#usedBytes += bytes.length
+    chunk.usedBytes += bytes.length
     return { chunk, copy: chunk.bytes.subarray(at, at + bytes.length) }
   }
 
   /** Releases one entry's reference to a chunk. */
   release(chunk: Chunk): void {
     chunk.entryCount -= 1
-    this.#recycle(chunk)
+    chunk.list.recycle(chunk)
+  }
+}
+
+/** The current chunk of one kind, and the free ones. */
+class ChunkList {
+  readonly #countsReaders: boolean
+  readonly #free: Uint8Array[] = []
+  #current: Chunk | undefined
+
+  constructor(countsReaders: boolean) {
+    this.#countsReaders = countsReaders
   }
 
-  #recycle(chunk: Chunk): void {
-    if (chunk.entryCount > 0 || chunk.isShared || chunk === this.#chunk) return
-    if (this.#free.length < freeChunksMax) this.#free.push(chunk.bytes)
+  withSpaceFor(length: number): Chunk {
+    const full = this.#current
+    if (full !== undefined && full.usedBytes + length <= chunkBytes) return full
+    const bytes = this.#free.pop() ?? this.#allocate()
+    const chunk = {
+      list: this,
+      bytes,
+      entryCount: 0,
+      usedBytes: 0,
+      isRead: false,
+      isTruncated: false,
+    }
+    this.#current = chunk
+    if (full !== undefined) this.recycle(full)
+    return chunk
+  }
+
+  recycle(chunk: Chunk): void {
+    if (chunk.entryCount > 0 || chunk.isTruncated || chunk === this.#current) return
+    if (chunk.isRead) releaseSlice(chunk.bytes)
+    else if (this.#free.length < freeChunksMax) this.#free.push(chunk.bytes)
     else freeBuffer(chunk.bytes.buffer)
+  }
+
+  #allocate(): Uint8Array {
+    const bytes = new Uint8Array(chunkBytes)
+    if (this.#countsReaders) trackBuffer(bytes.buffer, [bytes])
+    return bytes
   }
 }
 
@@ -212,7 +250,7 @@ export class LogTail {
       if (packed !== undefined) index += packed.entryCount - 1
       const part = packed ?? sliceEntry(entry, next, limit)
       if (part === undefined) break
-      if (entry.chunk !== undefined) entry.chunk.isShared = true
+      if (entry.chunk !== undefined) entry.chunk.isRead = true
       bytes += part.slice.length
       slices = withView(slices, part.slice)
       next = part.next
@@ -258,7 +296,7 @@ export class LogTail {
     for (; last >= this.#headIndex; last--) {
       const entry = this.#entries[last]
       if (entry === undefined || entry.run.next <= end) break
-      if (entry.chunk !== undefined) entry.chunk.isShared = true
+      if (entry.chunk !== undefined) entry.chunk.isTruncated = true
       if (entry.run.first < end) {
         entry.bytes = entry.bytes.subarray(0, indexOfBatch(entry.bytes, end))
         entry.run = runOf([entry.bytes], entry.run.first)

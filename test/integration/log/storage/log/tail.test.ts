@@ -1,6 +1,6 @@
 /** Tests which of a log's newest batches stay in the tail cache. */
 import { expect, test } from 'vitest'
-import { releaseSlice, trackBuffer } from '../../../../../src/base/buffer-refcount.ts'
+import { releaseSlice, retainSlice, trackBuffer } from '../../../../../src/base/buffer-refcount.ts'
 import { epoch, offset } from '../../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../../src/protocol/core/record/batch-writer.ts'
 import { runOf } from '../../../../../src/log/storage/log/run.ts'
@@ -122,13 +122,53 @@ test('the cache limits the number of its batches, however small they are', () =>
   expect([5000, 10_000].map((at) => tail.find(offset(at)) !== undefined)).toEqual([false, true])
 })
 
-test('chunks that do not fit into the pool are freed, unless a reader has seen them', () => {
+test('chunks that do not fit into the pool are freed, unless a reader still has them', () => {
   const pool = new ChunkPool()
   const chunks = Array.from({ length: 100 }, () => pool.copy(new Uint8Array(200_000)).chunk)
   const seen = chunks.slice(80, 90)
-  for (const chunk of seen) chunk.isShared = true
+  for (const chunk of seen) {
+    chunk.isRead = true
+    retainSlice(chunk.bytes.subarray(0, 1))
+  }
   for (const chunk of chunks) pool.release(chunk)
   const freed = chunks.filter(({ bytes }) => bytes.length === 0)
-  expect(freed).toHaveLength(25)
+  expect(freed).toHaveLength(57)
   expect(seen.some((chunk) => freed.includes(chunk))).toBe(false)
+})
+
+/** A log whose first chunk is full of batches of 10 kB, all of which a call of `evict` removes. */
+function chunkedTail() {
+  const tail = new LogTail(new ChunkPool())
+  const entries = Array.from({ length: 30 }, (_, at) => {
+    const records = [{ value: new Uint8Array(10_000).fill(at), timestampMs: 1 }]
+    const bytes = encodeBatch({ records, baseOffset: offset(at), leaderEpoch: epoch(0) })
+    const entry = tail.push(runOf([bytes]), bytes)
+    tail.detach(entry)
+    return entry
+  })
+  const read = (at: number) =>
+    tail.read({ from: offset(at), bytesMax: 1 }, offset(30))?.slices[0] ?? new Uint8Array(0)
+  const evict = (): void => {
+    for (const entry of entries) tail.dropFront(entry)
+  }
+  return { tail, entries, read, evict }
+}
+
+test('a chunk is freed when its batches are evicted and its last reader has released it', () => {
+  const { read, evict } = chunkedTail()
+  const [first, second] = [read(1), read(2)]
+  releaseSlice(first)
+  evict()
+  expect(second[5000]).toBe(2)
+  releaseSlice(second)
+  expect(second.buffer.byteLength).toBe(0)
+})
+
+test('a chunk with a truncated batch is not freed, because a write may still use it', () => {
+  const { tail, entries, read, evict } = chunkedTail()
+  const written = entries[1].bytes
+  releaseSlice(read(0))
+  tail.truncateTo(offset(1))
+  evict()
+  expect(written[5000]).toBe(1)
 })
