@@ -215,10 +215,12 @@ export class FrameReservation {
     if (!memory.tryReserve(bytes)) return false
     const untrackFrame = memory.trackFrame({ progressAtMs, end })
     this.#phase = 'held'
-    this.#undo = () => {
+    // V8 would allocate a function in the old generation if its literal were assigned to a property.
+    const undo = (): void => {
       untrackFrame()
       memory.add(-bytes)
     }
+    this.#undo = undo
     return true
   }
 }

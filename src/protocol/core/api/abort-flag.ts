@@ -3,21 +3,25 @@ import { type AbortSource } from './request-context.ts'
 
 export class AbortFlag implements AbortSource {
   aborted = false
+  /** Most requests have one listener, which needs no set. If present, it is older than those in `#listeners`. */
+  #first: (() => void) | undefined
   /** A request may add one listener for each of its partitions. */
   #listeners: Set<() => void> | undefined
 
   addEventListener(_: 'abort', listener: () => void): void {
-    this.#listeners ??= new Set()
-    this.#listeners.add(listener)
+    if (this.#first === undefined && this.#listeners === undefined) this.#first = listener
+    else if (listener !== this.#first) (this.#listeners ??= new Set()).add(listener)
   }
 
   removeEventListener(_: 'abort', listener: () => void): void {
-    this.#listeners?.delete(listener)
+    if (listener === this.#first) this.#first = undefined
+    else this.#listeners?.delete(listener)
   }
 
   abort(): void {
     if (this.aborted) return
     this.aborted = true
+    this.#first?.()
     for (const listener of this.#listeners ?? []) listener()
   }
 }
