@@ -220,11 +220,15 @@ test('a commit that waits for a group coordinator without enough in-sync replica
     await client
       .producer({ transactionalId: 'x' })
       .transaction(async (open) => open.send('a', { value: 'only' }))
-    const call = async (name: string, partition: number, api, request) => {
-      const { leader } = (await admin.describeTopic(name)).partitions[partition]
-      const outcome = await client.connection().request(leader, api, request, { timeoutMs: 5000 })
-      expect(outcome.message).toBeUndefined()
-      return outcome.value
+    const call = async (
+      name: string,
+      partition: number,
+      api: string,
+      request: object,
+    ): Promise<object> => {
+      const leader = (await admin.describeTopic(name)).partitions[partition]?.leader
+      const outcome = await client.connection().request(leader as never, api as never, request as never, { timeoutMs: 5000 }) // prettier-ignore
+      return outcome.ok ? outcome.value : expect.fail(outcome.message)
     }
     const coordinator = call.bind(undefined, '__transaction_state', 0)
     const identity = await coordinator('init-producer-id', {
