@@ -21,8 +21,12 @@ export function shortLivedBytesOf<T>(
   serde: Pick<Serde<T>, 'serialize'>,
   value: T,
 ): Uint8Array | undefined {
-  const text = textWriterOf(serde)?.(value)
-  if (text === undefined) return serde.serialize(value)
+  const text = ArrayBuffer.isView(value) ? undefined : textWriterOf(serde)?.(value)
+  return text === undefined ? serde.serialize(value) : shortLivedUtf8(text)
+}
+
+/** Like `utf8`, with the lifetime of `shortLivedBytesOf`. */
+export function shortLivedUtf8(text: string): Uint8Array {
   if (text.length > sharedLengthMax) return utf8(text)
   if (usedBytes + text.length * unitBytesMax > slabBytes) {
     slab = new ArrayBuffer(slabBytes)

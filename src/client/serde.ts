@@ -56,7 +56,7 @@ function checkedText(value: unknown): string {
 const utf8Serde: Serde<string> = {
   serialize: (value) =>
     checkedUtf8(typeof value === 'string' ? value : checkedText(value), 'the text'),
-  deserialize: (bytes) => decoding(() => textOf(present(bytes)), 'not UTF-8 text'),
+  deserialize: (bytes) => decoded(bytes, textOf, 'not UTF-8 text'),
 }
 const stringSerde = withFormat('text', markReadOnly(withTextWriter(checkedText, utf8Serde)))
 
@@ -68,7 +68,7 @@ function jsonSerde<T>(schema?: StandardSchema<T>, writes?: WrittenForm): Serde<T
   const created = withFormat<T>('JSON', {
     serialize: (value) => utf8(write(value)),
     deserialize: (bytes) => {
-      const value = decoding(() => parseJson(present(bytes)), 'not JSON')
+      const value = decoded(bytes, parseJson, 'not JSON')
       // Without a schema the caller vouches for the type, as with JSON.parse itself.
       return schema === undefined ? (value as T) : validatedValue(schema, value)
     },
@@ -106,9 +106,9 @@ function parseJson(bytes: Uint8Array): unknown {
   return JSON.parse(text.startsWith('\uFEFF') ? text.slice(1) : text)
 }
 
-function decoding<T>(decode: () => T, what: string): T {
+function decoded<T>(bytes: Uint8Array | undefined, decode: (bytes: Uint8Array) => T, what: string): T {
   try {
-    return decode()
+    return decode(present(bytes))
   } catch (cause) {
     if (cause instanceof SluiceError) throw cause
     throw new SluiceError('DESERIALIZATION_FAILED', `the record is ${what}`, { cause })

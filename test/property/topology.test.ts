@@ -195,7 +195,7 @@ test.each(seeds)('a key map equals a Map (seed %i)', (seed) => {
     if (random.chance(0.5)) for (const each of [map, model]) each.set(key, step)
   }
   expect(map.size).toBe(model.size)
-  expect(new Set(map.values())).toEqual(new Set(model.values()))
+  for (const [key, value] of model) expect(map.get(key)).toBe(value)
 })
 
 test.each([1, 2, 3, 8, 100])('a tournament of %i finds the first of the lowest values', (count) => {

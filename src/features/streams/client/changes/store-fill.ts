@@ -185,7 +185,8 @@ export class StoreFill {
         emit: (record) => {
           const topic = plan.fullNameOf(record.topic)
           checkLimits(record, { topic, limits: plan.limits.get(topic) }, clock.wallMs(), clock)
-          collector.add({ ...record, topic }, jsonStartOf(record.serdes.key))
+          const { key, value, timestampMs, headers, partition } = record
+          collector.add(topic, { key, value, timestampMs, headers, partition }, jsonStartOf(record.serdes.key))
         },
         rows: (store) => this.#rowsOf(store),
         hasUnsortedKeys: plan.hasUnsortedKeys,

@@ -26,13 +26,16 @@ interface Run {
   readonly records: BytesInput[]
 }
 
-/** A record that a task writes. */
-export type Output = Pick<BytesRecord, 'key' | 'value'> &
-  Partial<Pick<BytesRecord, 'timestampMs' | 'headers'>> & {
-    readonly topic: string
-    /** If undefined, the key determines the partition. */
-    readonly partition?: number | undefined
-  }
+/** A record that a task writes. The producer gets this same object, so it must have no other fields. */
+interface Output extends Pick<BytesRecord, 'key' | 'value' | 'headers'> {
+  /** If undefined, the producer sets it. */
+  readonly timestampMs: number | undefined
+  /** If undefined, the key determines the partition. */
+  readonly partition: number | undefined
+}
+
+/** A record that is held back, with its topic. */
+type Deferred = readonly [topic: string, record: Output]
 
 interface DeadLetter {
   readonly record: BytesRecord & { readonly topic: string }
@@ -54,11 +57,11 @@ export class RecordCollector {
   #pending = new Map<string, Run[]>()
   #pendingCount = 0
   /** Changelog records, grouped by the stage of their store (`changelogStages`). */
-  #rows = new Map<number, Output[]>()
+  #rows = new Map<number, Deferred[]>()
   /** The size of the records in stages above 0. `#rowsBytes` counts those of stage 0. */
   #stagedBytes = 0
   #rowsBytes = 0
-  #last: Output[] = []
+  #last: Deferred[] = []
   #deadLetters: DeadLetter[] = []
   readonly #admin: Pick<Admin, 'describeConfig'>
   /** The limits of each dead-letter topic. Undefined if they cannot be read. */
@@ -84,10 +87,8 @@ export class RecordCollector {
   }
 
   /** With `jsonKeyStart`, the key is JSON from that byte on, and gets the field order of its topic. */
-  add(
-    { topic: name, key, value, timestampMs, headers, partition }: Output,
-    jsonKeyStart?: number,
-  ): void {
+  add(name: string, record: Output, jsonKeyStart?: number): void {
+    const { key, value } = record
     const runs = this.#pending.get(name) ?? []
     if (runs.length === 0) this.#pending.set(name, runs)
     let run = runs.at(-1)
@@ -96,7 +97,7 @@ export class RecordCollector {
     if (this.#holdsOutput)
       this.#heldBytes += (key?.length ?? 0) + (value?.length ?? 0) + rowOverheadBytes
     else this.#pendingCount += 1
-    run.records.push({ key, value, timestampMs, headers, partition })
+    run.records.push(record)
   }
 
   /** Adds a dead-letter record. If it is too large for its topic, every send and flush rejects until `discard`. */
@@ -108,14 +109,14 @@ export class RecordCollector {
    * Adds a changelog record. A store that has this row may never emit the same output again, such as the tombstone of a
    * merged session. A crash must therefore not preserve the row without that output.
    */
-  addRow(row: Output, stage: number): void {
+  addRow(topic: string, row: Output, stage: number): void {
     if (this.#writer.isAtomic === true) {
-      this.add(row)
+      this.add(topic, row)
       return
     }
     const rows = this.#rows.get(stage) ?? []
     if (rows.length === 0) this.#rows.set(stage, rows)
-    rows.push(row)
+    rows.push([topic, row])
     const bytes = (row.key?.length ?? 0) + (row.value?.length ?? 0) + rowOverheadBytes
     if (stage === 0) this.#rowsBytes += bytes
     else this.#stagedBytes += bytes
@@ -127,8 +128,8 @@ export class RecordCollector {
   }
 
   /** Adds a record for `flushLast`. */
-  addLast(output: Output): void {
-    this.#last.push(output)
+  addLast(topic: string, row: Output): void {
+    this.#last.push([topic, row])
   }
 
   /**
@@ -147,7 +148,7 @@ export class RecordCollector {
     await this.#sendPending()
     if (rows.length === 0) return
     await this.#writer.flush()
-    for (const row of rows) this.add(row)
+    for (const [topic, row] of rows) this.add(topic, row)
     await this.#sendPending()
   }
 
@@ -157,7 +158,7 @@ export class RecordCollector {
       deadLetter;
       deadLetter = this.#deadLetters.shift()
     )
-      this.add(await this.#fitToTopic(deadLetter))
+      this.add(deadLetter.record.topic, await this.#fitToTopic(deadLetter))
     const pending = this.#pending
     if (pending.size === 0) return
     this.#pending = new Map()
@@ -209,7 +210,8 @@ export class RecordCollector {
     // Half of the limit is reserved for the time until the broker receives the record.
     const isTooOld = failedAtMs - record.timestampMs > behindMsMax / 2
     const timestampMs = isTooOld ? failedAtMs : Math.min(record.timestampMs, failedAtMs)
-    return { ...record, timestampMs }
+    const { key, value, headers } = record
+    return { key, value, timestampMs, headers, partition: undefined }
   }
 
   /**
@@ -229,7 +231,7 @@ export class RecordCollector {
   async flushLast(): Promise<void> {
     const last = this.#last
     this.#last = []
-    for (const output of last) this.add(output)
+    for (const [topic, row] of last) this.add(topic, row)
     await this.flush()
   }
 }

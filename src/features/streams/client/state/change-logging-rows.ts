@@ -64,8 +64,8 @@ export function changeLoggingRows(
     }
     rows.put(key, value)
     const headersFit = bytes + headerBytes <= recordBytesMax
-    const row = { topic, partition, key, value, headers: headersFit ? headers : noHeaders }
-    collector.addRow(row, stage)
+    const row = { key, value, timestampMs: undefined, headers: headersFit ? headers : noHeaders, partition }
+    collector.addRow(topic, row, stage)
     if (value !== undefined) writtenCount++
     onRow?.()
   }
@@ -74,7 +74,7 @@ export function changeLoggingRows(
     put,
     putLast: (key, value) => {
       rows.put(key, value)
-      collector.addLast({ topic, partition, key, value, headers })
+      collector.addLast(topic, { key, value, timestampMs: undefined, headers, partition })
       onRow?.()
     },
     deleteRange: (from, to) => {

@@ -7,8 +7,8 @@ import {
   type PartitionReader,
   type StoredBatch,
 } from '../../../../client/core/partition-reader.ts'
-import { type BytesRecord } from '../../core/topology/record.ts'
-import { BatchIterator, type ConsumedRecord } from '../../../../client/consumer/consumed-record.ts'
+import { type BytesRecord, noHeaders, type RecordHeader } from '../../core/topology/record.ts'
+import { BatchIterator, ConsumedRecord } from '../../../../client/consumer/consumed-record.ts'
 import { type FetchCollector } from '../../../../client/consumer/fetch-collector.ts'
 import { type BytesTopic, topic } from '../../../../client/topic-handle.ts'
 import { type KeyValueSerdes } from '../../../../client/schema-binding.ts'
@@ -116,7 +116,15 @@ export class PartitionInput {
 }
 
 /** Converts a consumed record to the form that operators receive. A missing timestamp becomes 0. */
-export function bytesRecordOf(record: ConsumedBytes, headers = record.headers): BytesRecord {
+export function bytesRecordOf(record: ConsumedBytes, headers = headersOf(record)): BytesRecord {
   const { key, value } = record.raw()
   return { key, value, timestampMs: Math.max(0, record.timestampMs), headers }
+}
+
+function headersOf(record: ConsumedBytes): readonly RecordHeader[] {
+  return ConsumedRecord.scanHeaders(record, isEmpty) ? noHeaders : record.headers
+}
+
+function isEmpty(bytes: Uint8Array, from: number, to: number): boolean {
+  return to === from + 1 && bytes[from] === 0
 }

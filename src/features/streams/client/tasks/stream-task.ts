@@ -207,9 +207,9 @@ export class StreamTask {
     }
     const { key, value, timestampMs, partition } = record
     const headers = sink.progress?.stamp(record) ?? record.headers
-    const output = { topic: sink.topic, key, value, timestampMs, headers, partition }
+    const output = { key, value, timestampMs, headers, partition }
     checkLimits(output, sink, this.#latestMs, clock)
-    collector.add(output, key && sink.jsonKeyStart)
+    collector.add(sink.topic, output, key && sink.jsonKeyStart)
   }
 
   /** Writes tombstones for the rows that had expired at the last commit. */

@@ -60,7 +60,7 @@ export class ProgressWriter {
     const { topic, reports } = this.#board.topicOf(this.#topic)
     for (const [partition, report] of reports.entries()) {
       if (isSame && report?.lacksProgress !== true) continue
-      collector.add({ topic: topic.fullName, partition, key: undefined, value: undefined, headers })
+      collector.add(topic.fullName, { key: undefined, value: undefined, timestampMs: undefined, headers, partition })
     }
   }
 }

@@ -1,5 +1,4 @@
 /** A partition of a user's topic in a task with watermarks. It stamps the records, and detects idleness. */
-import { noHeaders } from '../../core/topology/record.ts'
 import { type InputReport } from '../../core/topology/time/input-report.ts'
 import { waitingOverheadBytes } from '../../core/topology/time/lead-limit.ts'
 import { StampedQueue } from '../../core/topology/time/stamped-queue.ts'
@@ -148,7 +147,7 @@ export class SourceInput implements TimedInput {
     if (record === undefined || this.#checked?.admits(record.offset) === false) return false
     const bytes = bytesRecordOf(record)
     const stampMs = this.stamp(this.#eventTimeOf({ source, record, bytes }))
-    const headers = bytes.headers.length === 0 ? noHeaders : bytes.headers
+    const { headers } = bytes
     this.#waiting.push({ record, headers, offset: record.offset, stampMs, next: undefined })
     this.#waitingBytes += record.valueBytes + waitingOverheadBytes
     this.waitingCount++

@@ -113,17 +113,16 @@ function lookupOf<K, V>(
     context.drop(lateRowReason, row)
   })
   for (const store of stores) store.lookupLogs.push(log)
+  const lookup: Lookup = { timeMs: -1, log, isFuture: false, isForgotten: false }
+  const hasForgotten = (): boolean => lookup.isForgotten
   return (key, timestampMs) => {
-    const lookup: Lookup = {
-      timeMs: timestampMs,
-      log,
-      isFuture: isFuture(timestampMs) || context.isAheadOfStamp(timestampMs),
-      isForgotten: false,
-    }
+    lookup.timeMs = timestampMs
+    lookup.isFuture = isFuture(timestampMs) || context.isAheadOfStamp(timestampMs)
+    lookup.isForgotten = false
     for (const store of stores) store.lookup = lookup
     try {
       const row = rowOf(key, timestampMs)
-      return lookup.isForgotten ? 'forgotten' : row
+      return hasForgotten() ? 'forgotten' : row
     } finally {
       for (const store of stores) store.lookup = undefined
     }

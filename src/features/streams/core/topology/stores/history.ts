@@ -3,9 +3,10 @@
  * and a join finds the row of a record's time. It is held in memory and copied to a store of its own, so that the rows
  * keep their format. An empty history is always valid, because its users know when it does not reach back far enough.
  */
-import { concatBytes, textOf, utf8 } from '../../../../../base/bytes.ts'
+import { concatBytes, textOf } from '../../../../../base/bytes.ts'
 import { defensiveSerde } from '../../../../../base/deep-copy.ts'
 import { type Serde } from '../../../../../base/serde.ts'
+import { shortLivedUtf8 } from '../../../../../base/short-lived-bytes.ts'
 import { type Rows } from './rows.ts'
 import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from './sort-key.ts'
 import { type StoreSpec } from './store.ts'
@@ -259,7 +260,7 @@ export class History<V> {
       const text = bytes === undefined ? null : textFromBytes(bytes)
       const fields = [id, text, beforeMs, changes, afterMs, isDeleted] as const
       const stored: StoredSegment = undoneMs === undefined ? fields : [...fields, undoneMs]
-      return isStorable ? utf8(JSON.stringify(stored)) : undefined
+      return isStorable ? shortLivedUtf8(JSON.stringify(stored)) : undefined
     } catch {
       return undefined // only the row that a commit finds must be serializable
     }

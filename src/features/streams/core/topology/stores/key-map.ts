@@ -37,13 +37,6 @@ export class KeyMap<V> {
     if (++this.#size > loadMax * this.#mask) this.#grow()
   }
 
-  /** In no particular order. */
-  *values(): Iterable<V> {
-    const slots = this.#slots
-    for (let at = 0; at < slots.length; at += slotLength)
-      if (slots[at] !== undefined) yield slots[at + 2] as V // see `slotLength`
-  }
-
   /** Returns the index of the key's slot, or of the free one that it would get. */
   #find(key: unknown, hash: number): number {
     const slots = this.#slots

@@ -13,6 +13,29 @@ const keyCountMax = 10_000
 /** In the metadata of an offset. */
 const storedKeyCountMax = 16
 
+/** Stores the distance from its first time. That is mostly a small integer, which the garbage collector need not copy. */
+class KeyTimes {
+  latestMs = -1
+  readonly #distancesMs = new KeyMap<number>()
+  #firstMs = 0
+
+  get size(): number {
+    return this.#distancesMs.size
+  }
+
+  /** Returns -1 for an unknown key. */
+  get(id: KeyId): number {
+    const ms = this.#distancesMs.get(id)
+    return ms === undefined ? -1 : this.#firstMs + ms
+  }
+
+  set(id: KeyId, timeMs: number): void {
+    if (this.size === 0) this.#firstMs = timeMs
+    if (timeMs > this.latestMs) this.latestMs = timeMs
+    this.#distancesMs.set(id, timeMs - this.#firstMs)
+  }
+}
+
 export class LookupLog {
   /** The highest time of any lookup, except for those in `future`. */
   latestMs = -1
@@ -20,8 +43,8 @@ export class LookupLog {
   readonly future = new Map<string, number>()
   futureMs = -1
   #forgottenMs = -1
-  #current = new KeyMap<number>()
-  #previous = new KeyMap<number>()
+  #current = new KeyTimes()
+  #previous = new KeyTimes()
   readonly #rowDelayMs: number
   readonly #onLateRow: (row: StreamRecord<unknown, unknown>) => void
 
@@ -47,19 +70,19 @@ export class LookupLog {
       return
     }
     if (timeMs >= this.latestMs) this.latestMs = timeMs
-    else if (timeMs <= (this.#current.get(id) ?? -1)) return
+    else if (timeMs <= this.#current.get(id)) return
     this.#current.set(id, timeMs)
     if (this.#current.size < keyCountMax) return
-    for (const ms of this.#previous.values()) if (ms > this.#forgottenMs) this.#forgottenMs = ms
+    this.#forgottenMs = Math.max(this.#forgottenMs, this.#previous.latestMs)
     this.#previous = this.#current
-    this.#current = new KeyMap()
+    this.#current = new KeyTimes()
   }
 
   /** Call it for each write to the table. Reference data has the time 0, and is never late. */
   check(id: KeyId, key: unknown, value: unknown, timestampMs: number): void {
     const dueMs = timestampMs + this.#rowDelayMs
     if (timestampMs === 0 || dueMs > Math.max(this.latestMs, this.futureMs)) return
-    const lookupMs = Math.max(this.#current.get(id) ?? -1, this.#previous.get(id) ?? -1)
+    const lookupMs = Math.max(this.#current.get(id), this.#previous.get(id))
     const futureMs = dueMs > this.futureMs ? -1 : (this.future.get(hashOf(String(id))) ?? -1)
     if (dueMs <= Math.max(lookupMs, futureMs, this.#forgottenMs))
       this.#onLateRow({ key, value, timestampMs, headers: [] })

@@ -6,6 +6,7 @@
 import { concatBytes } from '../../../../../base/bytes.ts'
 import { copyOf } from '../../../../../base/deep-copy.ts'
 import { isReadOnlySerde, type Serde } from '../../../../../base/serde.ts'
+import { shortLivedBytesOf } from '../../../../../base/short-lived-bytes.ts'
 import { type KeyId, KeyMap } from './key-map.ts'
 import { textFromBytes } from './sort-key.ts'
 import { RowSerializationError, type Rows } from './rows.ts'
@@ -174,7 +175,8 @@ export class RowCache<K, T> {
   }
 
   #keyBytes(key: K): Uint8Array {
-    const bytes = bytesOf(this.#key, key)
+    const shared = typeof key === 'string' ? shortLivedBytesOf(this.#key, key) : undefined
+    const bytes = shared ?? bytesOf(this.#key, key)
     return this.#prefix.length === 0 ? bytes : concatBytes([this.#prefix, bytes])
   }
 }

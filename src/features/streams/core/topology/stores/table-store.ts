@@ -22,12 +22,12 @@ interface MemoryRow<V> {
   timestampMs: number
 }
 
-/** One record's lookup in all stores from which a table is computed. */
+/** The current record's lookup in all stores from which a table is computed. */
 export interface Lookup {
-  readonly timeMs: number
+  timeMs: number
   readonly log: LookupLog
   /** True if that time has not come. */
-  readonly isFuture: boolean
+  isFuture: boolean
   /** Set by a store that no longer has the row of that time. */
   isForgotten: boolean
 }
