@@ -106,7 +106,11 @@ function parseJson(bytes: Uint8Array): unknown {
   return JSON.parse(text.startsWith('\uFEFF') ? text.slice(1) : text)
 }
 
-function decoded<T>(bytes: Uint8Array | undefined, decode: (bytes: Uint8Array) => T, what: string): T {
+function decoded<T>(
+  bytes: Uint8Array | undefined,
+  decode: (bytes: Uint8Array) => T,
+  what: string,
+): T {
   try {
     return decode(present(bytes))
   } catch (cause) {

@@ -21,7 +21,7 @@ const sluiceProgram = new URL('../../load/streams.ts', import.meta.url).pathname
 const javaProgram = new URL('../../kafka/Streams.java', import.meta.url).pathname
 const limitSeconds = 900
 const warmUpCountMin = 2
-const warmUpCountMax = 20
+const warmUpMsMax = 90_000
 /** The JVM is warm once its JIT compiler takes less than this share of the CPU time of a run. */
 const compilerShareMax = 0.05
 
@@ -195,7 +195,8 @@ class Application {
   }
 
   async warmUp(): Promise<void> {
-    for (let count = 1; count <= warmUpCountMax; count++) {
+    const limitAtMs = performance.now() + warmUpMsMax
+    for (let count = 1; performance.now() < limitAtMs; count++) {
       const { compilerShare } = await this.#run(`${this.#name}-warm-up-${count}`, 'part')
       if (count >= warmUpCountMin && compilerShare < compilerShareMax) return
     }

@@ -263,6 +263,10 @@ test('a disk read fault stops the application without skipping a record', async 
   const client = clientWith(fixture.cluster, (database) => Object.assign(database, { getNow }))
   const builder = new StreamsBuilder()
   builder.stream(events).groupByKey().count({ store: 'rows' })
+  // A store that starts empty does not read its database.
+  const first = await fixture.start(builder.build(), onDisk)
+  await fixture.send(['b', 'x'])
+  await first.close()
   const app = await fixture.start(builder.build(), { ...onDisk, onError: 'skip' }, client)
   const ending = app.finished.catch((cause: unknown) => String(cause))
   await fixture.send(['a', 'x'])
@@ -270,7 +274,7 @@ test('a disk read fault stops the application without skipping a record', async 
   expect(await ending).toMatch(/a table is corrupt/)
   await using again = await fixture.start(builder.build(), {})
   await fixture.send()
-  expect(await valuesOf(again)).toEqual([1])
+  expect(await valuesOf(again)).toEqual([1, 1])
 })
 
 test('a query whose database closes mid-scan is retried and stops no process', async () => {

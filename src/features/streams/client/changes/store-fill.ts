@@ -186,7 +186,11 @@ export class StoreFill {
           const topic = plan.fullNameOf(record.topic)
           checkLimits(record, { topic, limits: plan.limits.get(topic) }, clock.wallMs(), clock)
           const { key, value, timestampMs, headers, partition } = record
-          collector.add(topic, { key, value, timestampMs, headers, partition }, jsonStartOf(record.serdes.key))
+          collector.add(
+            topic,
+            { key, value, timestampMs, headers, partition },
+            jsonStartOf(record.serdes.key),
+          )
         },
         rows: (store) => this.#rowsOf(store),
         hasUnsortedKeys: plan.hasUnsortedKeys,

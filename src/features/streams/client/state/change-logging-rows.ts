@@ -64,7 +64,13 @@ export function changeLoggingRows(
     }
     rows.put(key, value)
     const headersFit = bytes + headerBytes <= recordBytesMax
-    const row = { key, value, timestampMs: undefined, headers: headersFit ? headers : noHeaders, partition }
+    const row = {
+      key,
+      value,
+      timestampMs: undefined,
+      headers: headersFit ? headers : noHeaders,
+      partition,
+    }
     collector.addRow(topic, row, stage)
     if (value !== undefined) writtenCount++
     onRow?.()

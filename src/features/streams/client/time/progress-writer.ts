@@ -60,7 +60,13 @@ export class ProgressWriter {
     const { topic, reports } = this.#board.topicOf(this.#topic)
     for (const [partition, report] of reports.entries()) {
       if (isSame && report?.lacksProgress !== true) continue
-      collector.add(topic.fullName, { key: undefined, value: undefined, timestampMs: undefined, headers, partition })
+      collector.add(topic.fullName, {
+        key: undefined,
+        value: undefined,
+        timestampMs: undefined,
+        headers,
+        partition,
+      })
     }
   }
 }

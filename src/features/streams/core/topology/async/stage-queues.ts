@@ -82,13 +82,15 @@ export class StageQueues<Origin = unknown> {
     return (record) => {
       const entry = this.#enqueue(to)
       this.#startCall(call, record, (outcome) => {
-        entry.run = () => {
+        // V8 would allocate a function that is assigned directly to a property in its old generation.
+        const run = (): void => {
           if (!outcome.ok) {
             const { error } = outcome
             throw error instanceof OperatorError ? toRecordError(child.name, error, record) : error
           }
           handler({ ...record, value: { input: record.value, result: outcome.result } })
         }
+        entry.run = run
       })
     }
   }
