@@ -8,6 +8,7 @@
  * - The descriptor has `O_NOATIME`, because an update of the access time waits for the file system's journal.
  */
 import type * as Ffi from 'node:ffi'
+import { constants } from 'node:fs'
 import { freeBuffer } from '../../../base/buffer-refcount.ts'
 import { type FileRange } from '../../../ports/file-store.ts'
 import { isTestedNode } from '../node-version.ts'
@@ -15,10 +16,12 @@ import { isTestedNode } from '../node-version.ts'
 /** The numbers and structures below are those of these architectures. */
 const isKnownSystem = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch)
 const cachestatNumber = 451n
+const setStatusFlags = 4
 const rwfNoWait = 8
 const fadviseRandom = 1
 
 const signatures = {
+  fcntl: { arguments: ['i32', 'i32', 'i32'], return: 'i32' },
   getpagesize: { arguments: [], return: 'i32' },
   posix_fadvise: { arguments: ['i32', 'i64', 'i64', 'i32'], return: 'i32' },
   preadv2: { arguments: ['i32', 'u64', 'i32', 'i64', 'i32'], return: 'i64' },
@@ -45,15 +48,17 @@ export class PageCache {
   }
 
   /**
-   * Prepares a descriptor with `O_NOATIME` for `read`. Returns false, and leaves it unchanged, if the kernel, a seccomp
-   * profile or the file system rejects one of the calls.
+   * Prepares a descriptor for `read`. Returns false, and leaves its read-ahead on, if the kernel, a seccomp profile or
+   * the file system rejects one of the calls, or if the file belongs to another user.
    */
   prepare(fd: number): boolean {
-    // An empty read would succeed without a look at its flags. This one is beyond the end of any file.
-    const isSupported =
+    return (
+      this.#libc.fcntl(fd, setStatusFlags, constants.O_NOATIME) === 0 &&
       this.#cachedPageCount(fd, { position: 0, length: 1 }) >= 0 &&
-      this.#readInto(fd, this.#resultAt, { position: 2 ** 52, length: 1 }) === 0
-    return isSupported && this.#libc.posix_fadvise(fd, 0n, 0n, fadviseRandom) === 0
+      // An empty read would succeed without a check of its flags. This one is beyond the end of the file.
+      this.#readInto(fd, this.#resultAt, { position: 2 ** 52, length: 1 }) === 0 &&
+      this.#libc.posix_fadvise(fd, 0n, 0n, fadviseRandom) === 0
+    )
   }
 
   /** See `File.readCached`. Any error yields undefined, and shows in the ordinary read that follows. */

@@ -3,7 +3,7 @@
  * `StorageFault`, and the owner of the file decides how to handle it.
  */
 import { constants, type Stats } from 'node:fs'
-import fs, { type FileHandle } from 'node:fs/promises'
+import fs from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
 import { StorageFault } from '../../../ports/fault.ts'
@@ -13,7 +13,7 @@ import { openFileCountMax } from './open-files.ts'
 import { AlignedBuffers, DirectIo, hasDirectIo } from './direct-io.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { withStorageFault, systemCodeOf } from './file-fault.ts'
-import { type PageCache, systemPageCache } from './page-cache.ts'
+import { systemPageCache } from './page-cache.ts'
 import { makePrivate } from './private-directories.ts'
 import { SystemFile } from './system-file.ts'
 
@@ -55,16 +55,18 @@ export function systemFileStore({
     open: async (file, options) =>
       withStorageFault(`open ${file}`, async () => {
         const isDurable = options.durable === true
-        const { handle, pageCache } = await openHandle(file, {
-          flags: flagsOf(options, isDurable && hasDurableOpen),
-          mode: isPrivate(file) ? 0o600 : 0o666,
-          pageCache: usesPageCache && options.readsCached === true ? systemPageCache() : undefined,
-        })
+        const handle = await fs.open(
+          file,
+          flagsOf(options, isDurable && hasDurableOpen),
+          isPrivate(file) ? 0o600 : 0o666,
+        )
+        const pageCache =
+          usesPageCache && options.readsCached === true ? systemPageCache() : undefined
         return new SystemFile(file, handle, {
           canWrite: options.mode !== 'read',
           isDurable,
           syncsWrites: isDurable && !hasDurableOpen,
-          pageCache,
+          pageCache: pageCache?.prepare(handle.fd) === true ? pageCache : undefined,
           syncLatency: syncLatencyOf?.(file),
           directIo:
             buffers &&
@@ -99,27 +101,6 @@ export function systemFileStore({
       }),
     lock: lockDirectory,
     bootId,
-  }
-}
-
-/** Returns `pageCache` only if it can read from the new descriptor. */
-async function openHandle(
-  file: string,
-  options: {
-    readonly flags: number
-    readonly mode: number
-    readonly pageCache?: PageCache | undefined
-  },
-): Promise<{ readonly handle: FileHandle; readonly pageCache?: PageCache }> {
-  const { flags, mode, pageCache } = options
-  if (pageCache === undefined) return { handle: await fs.open(file, flags, mode) }
-  try {
-    const handle = await fs.open(file, flags | constants.O_NOATIME, mode)
-    return pageCache.prepare(handle.fd) ? { handle, pageCache } : { handle }
-  } catch (cause) {
-    // Only the owner of a file may open it with O_NOATIME.
-    if (systemCodeOf(cause) !== 'EPERM') throw cause
-    return openHandle(file, { flags, mode })
   }
 }
 
