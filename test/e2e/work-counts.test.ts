@@ -10,7 +10,7 @@ import { sample } from '../sample.ts'
 
 const expected: Record<keyof typeof operations, Readonly<Record<string, number>>> = {
   produce: { callCount: 2700, promiseCount: 4, heapKiB: 74 },
-  'produce and tail fetch': { callCount: 3250, promiseCount: 5, heapKiB: 92 },
+  'produce and tail fetch': { callCount: 3250, promiseCount: 4, heapKiB: 90 },
   'offset commit': { callCount: 3000, promiseCount: 12, heapKiB: 82 },
   // This is for a coordinator on another broker than the partition's leader, which adds a request.
   transaction: { callCount: 10_400, promiseCount: 100, heapKiB: 305 },
