@@ -110,6 +110,10 @@ async function scheduledState(
       const windows = `Topic ${old} had ${counted(windowCount, 'deduplication window')}. Only --whole-cluster restores those, so their IDs are free again.`
       found.push({ kind: 'scheduled-records', names: [name], message: windows })
     }
+    if (tally.flowJobCount(old) > 0) {
+      const flows = `Queue ${old} had ${counted(tally.flowJobCount(old), 'waiting or dead job')} in flows. Only --whole-cluster restores flows.`
+      found.push({ kind: 'scheduled-records', names: [name], message: flows })
+    }
     const live = schedules.length === 0 ? [] : await client.admin.schedules.list()
     const lost = schedules.filter(
       (one) => !live.some((other) => other.topic === name && other.name === one),

@@ -19,12 +19,12 @@ const responseBytesMax = 2 * flowPartBytes
 const listedValueBytesMax = 1024
 
 export async function describeFlows(
-  { flows: { rows }, index }: Dispatcher,
+  { flows: { rows, peek }, index }: Dispatcher,
   { partition, queries, listing }: DescribeFlowsRequest,
   { validator, caller }: { readonly validator: EntryValidator; readonly caller: Sender },
 ): Promise<Outcome<DescribeFlowsResponse>> {
   const access = new FlowAccess(validator, caller)
-  const views = new FlowViews({ rows, image: validator.image, access, partition })
+  const views = new FlowViews({ rows, peek, image: validator.image, access, partition })
   const results: FlowFound[] = []
   for (const query of queries) {
     if (views.bytes >= responseBytesMax) break

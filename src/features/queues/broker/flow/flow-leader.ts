@@ -14,7 +14,7 @@ import { FlowAccess } from '../../core/flow/flow-access.ts'
 import { decideFlowChange } from '../../core/flow/flow-changes.ts'
 import { FlowGraph } from '../../core/flow/flow-graph.ts'
 import { refOf } from '../../core/flow/flow-ids.ts'
-import { expiryTimeOf } from '../../core/flow/flow-rows.ts'
+import { expiryTimeOf, type JobRow } from '../../core/flow/flow-rows.ts'
 import { FlowTable } from '../../core/flow/flow-table.ts'
 import { isTicket, type Sender, ticketOf } from '../../core/schedule/entry.ts'
 import { type Round } from '../../core/schedule/round.ts'
@@ -77,6 +77,8 @@ export class FlowLeader {
     this.#watcher = new TicketWatcher(context)
     this.#discarder = new TicketDiscarder(context)
   }
+
+  readonly peek = (ref: string): JobRow | undefined => this.#table.peek(ref)
 
   /** Must be called before the round touches any entry. */
   begin(round: Round): FlowGraph {

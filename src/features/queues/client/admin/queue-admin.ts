@@ -75,7 +75,7 @@ export interface PurgedQueue {
   readonly retryCount: number
   /** Set if these two counts are only upper limits, like an `approximate` count of `countJobs`. */
   readonly isApproximate?: true
-  /** Records scheduled for the queue's topic. They were cancelled with `scheduled`, and are otherwise still pending. */
+  /** Records scheduled for the queue's topic. They were cancelled with `scheduled`, and are otherwise still pending. It includes the parents that wait for children. */
   readonly scheduledCount: number
   /** Other topics of the group, which were not purged. If one is this queue's retry topic, pass it as `retryTopic`. */
   readonly otherTopics: readonly string[]
@@ -221,8 +221,11 @@ export class QueueAdmin {
       await requireOwnRetries(deps, { topic, retryTopic, group, call })
     }
     // The purge of their children would otherwise leave them dead.
-    if (scheduled && !dryRun)
-      await this.#jobs.purgeParents(topic, group.group, () => this.#deadline(call))
+    const parentCount = await this.#jobs.flows.purge(
+      { topic, group: group.group },
+      () => this.#deadline(call),
+      !scheduled || dryRun,
+    )
     const pending = await this.#deps.scheduled.counts(call)
     const pendingOf = (name: string): number =>
       pending.find((each) => each.topic === name)?.waitingCount ?? 0
@@ -246,7 +249,7 @@ export class QueueAdmin {
       retryCount += due.count
       isExact &&= due.isExact
     }
-    const scheduledCount = scheduled ? await cancel(topic) : pendingOf(topic)
+    const scheduledCount = parentCount + (scheduled ? await cancel(topic) : pendingOf(topic))
     const otherTopics = topicsOf(group).filter((name) => name !== topic && name !== retryTopic)
     return {
       jobCount: own.count,

@@ -127,20 +127,22 @@ export class FlowAdmin {
     return responses.flatMap(({ listed }) => listed.map((view) => flowInfo(view, undefined)))
   }
 
-  /** Cancels the jobs of a queue that wait for children, with their descendants. */
+  /** Cancels the jobs of a queue that wait for children, with their descendants, and returns their number. */
   async purge(
     query: Omit<FlowJobQuery, 'id' | 'deadline'>,
     deadlineOf: () => Deadline,
-  ): Promise<void> {
+    onlyCounts: boolean,
+  ): Promise<number> {
     const read = async (): Promise<readonly JobInfo[]> =>
       this.list({ ...query, deadline: deadlineOf() }, 'waiting-children', flowItemCountMax)
     // Jobs that are added meanwhile must not keep the purge from ending.
-    let leftCount = (await this.count({ ...query, deadline: deadlineOf() })).waiting
-    while (leftCount > 0) {
+    const { waiting } = await this.count({ ...query, deadline: deadlineOf() })
+    for (let leftCount = onlyCounts ? 0 : waiting; leftCount > 0;) {
       const [jobs, deadline] = [await read(), deadlineOf()]
       await Promise.all(jobs.map(async ({ id }) => this.cancel({ ...query, id, deadline })))
       leftCount = jobs.length === 0 ? 0 : leftCount - jobs.length
     }
+    return waiting
   }
 
   /** Returns the flow of a job from its root on. */

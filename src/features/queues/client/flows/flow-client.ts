@@ -125,7 +125,7 @@ export class FlowClient {
   }
 
   #changeBatcher(scheduledPartition: number): Batcher<FlowChange, FlowChanged> {
-    return new Batcher(this.cluster, changeBytes, async (changes, deadline) => {
+    return new Batcher(this.cluster, weightOf, async (changes, deadline) => {
       const call = { scheduledPartition, request: { changes }, deadline }
       const { response } = await this.#scheduled
         .request('change-flows', call)
@@ -264,6 +264,11 @@ class Batcher<Request, Result> {
       for (const { resolve } of items) resolve(error)
     }
   }
+}
+
+/** A round takes about a thousand new jobs, however small. The rest of a request would have to be sent again. */
+function weightOf(change: FlowChange): number {
+  return changeBytes(change) + ((change.part?.jobs.length ?? 0) * flowPartBytes) / flowItemCountMax
 }
 
 function explainOldBroker(cause: unknown): never {

@@ -2,7 +2,6 @@
  * Stores the jobs that one call adds: a new flow, or the children of a running job. They arrive in parts, and the last
  * part seals the group and starts it. A part is validated completely before any row changes.
  */
-import { ByteWriter } from '../../../../base/bytes.ts'
 import { hasShare } from '../../../../base/fair-share.ts'
 import { partitionIndex } from '../../../../base/id.ts'
 import { requireLevel, safeDefaultsLevel } from '../../../../cluster/metadata/core/features.ts'
@@ -19,7 +18,7 @@ import {
   type NewFlowJob,
   type TicketPosition,
 } from '../api/flows.ts'
-import { encodeEntry, type Entry } from '../schedule/entry.ts'
+import { type Entry } from '../schedule/entry.ts'
 import { type FlowAccess } from './flow-access.ts'
 import { type FlowGraph } from './flow-graph.ts'
 import { groupOf, isGroupId, isTicketHeader, refAt, refOf } from './flow-ids.ts'
@@ -215,18 +214,12 @@ function validateOwner(call: Call, { job }: Owner): Outcome<Entry | undefined> {
 
 function storeJobs({ graph, part, owner }: Call, entries: readonly Entry[]): void {
   const { table } = graph
-  const writer = new ByteWriter(256 * entries.length)
   for (const [at, spec] of part.jobs.entries()) {
     const index = part.first + at
     const parent = spec.parent === undefined ? owner?.ref : refAt(part.group, spec.parent)
     const job = newJob(spec, parent)
     if (spec.isParent === true) makeParent(job, part.group)
-    storeJob(
-      graph,
-      refAt(part.group, index),
-      job,
-      encodeEntry(present(entries[at], 'an entry'), writer),
-    )
+    storeJob(graph, refAt(part.group, index), job, present(entries[at], 'an entry'))
     if (parent === undefined || spec.parent === undefined) continue
     const parentJob = present(table.get('j', parent), 'an earlier job of the group')
     const { wait, children } = makeParent(parentJob, part.group)
@@ -236,7 +229,10 @@ function storeJobs({ graph, part, owner }: Call, entries: readonly Entry[]): voi
   }
 }
 
-function storeJob({ table }: FlowGraph, ref: string, job: JobRow, bytes: Uint8Array): void {
+function storeJob(graph: FlowGraph, ref: string, job: JobRow, entry: Entry): void {
+  const { table, round, addedEntries } = graph
+  const bytes = round.encode(entry)
+  addedEntries.set(ref, entry)
   table.put('j', ref, job)
   table.put('b', ref, { bytes })
   table.charge(bytes.length)
@@ -256,7 +252,7 @@ function seal(
     const root = { ...own, queues: [change.queue] }
     table.put('g', group.flow, root)
     graph.chargeFlow(root, 1)
-    storeJob(graph, owner.ref, newJob({ record: { topic } }, undefined), encodeEntry(adopted))
+    storeJob(graph, owner.ref, newJob({ record: { topic } }, undefined), adopted)
   }
   const root = present(table.get('g', group.flow), 'the group of the root of a flow')
   root.queues = [...new Set([...root.queues, ...group.queues])]

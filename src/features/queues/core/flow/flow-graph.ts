@@ -63,6 +63,8 @@ export class FlowGraph implements FlowHooks {
   readonly busyFlows = new Set<string>()
   /** The share of the round that the current kind of work may fill. */
   loadMax = 1
+  /** The records of the jobs that this round has added, which saves decoding them for their tickets. */
+  readonly addedEntries = new Map<string, Entry>()
   readonly #tickets: { readonly entry: Entry; readonly ref: string; readonly run: number }[] = []
   readonly #watches = new Map<string, WatchRow & { tickets: [number, string][] }>()
 
@@ -85,7 +87,7 @@ export class FlowGraph implements FlowHooks {
           entry,
           entry.name === undefined ? undefined : deduplicationKey(entry.topicId, entry.name),
         )
-    for (const record of this.table.finish()) this.round.records.push(record)
+    this.table.finish(this.round.records)
   }
 
   /** Starts a job whose ancestors wait for it, or restarts one that has failed. */
@@ -121,6 +123,8 @@ export class FlowGraph implements FlowHooks {
     const state = publicStateOf(job)
     assert(state !== 'completed' && state !== 'cancelled', 'a finished job was cancelled')
     if (job.state === 'queued') this.#takeBack(ref, job)
+    // A retry of its parent must not run it early.
+    if (state === 'scheduled') job.delay = { kind: 'at', ms: job.atMs ?? 0 }
     this.#end(ref, job, 'cancelled', { ...job.end, cancelledIn: state })
     if (job.parent === undefined) this.#endFlow(ref, dayMs)
     this.#stopChildren(ref, job)
@@ -319,16 +323,22 @@ export class FlowGraph implements FlowHooks {
       this.fail(ref, job, { error: `the topic ${job.topic} was deleted` })
       return
     }
-    const stored = decodeEntry(body)
+    const stored = this.addedEntries.get(ref) ?? decodeEntry(body)
     const run = job.run + 1
     const id = jobIdAt(this.partition, ref)
     const header = ticketHeader({ run, step: job.waits?.length ?? 0 })
+    const { topic, principal, peer, timestampMs, key, value } = stored
     const entry: Entry = {
-      ...stored,
+      topic,
+      principal,
+      peer,
+      timestampMs,
+      key,
+      value,
       topicId,
       // The jobs of one round share a partition, and so a delivery batch.
       partition: partitionIndex(
-        stored.key === undefined ? now.elapsedMs % count : partitionOfKey(stored.key, count),
+        key === undefined ? now.elapsedMs % count : partitionOfKey(key, count),
       ),
       kind: delay?.kind ?? 'delay',
       // The elapsed time is rounded down, so add 1 ms to ensure that no delay is shorter than requested.

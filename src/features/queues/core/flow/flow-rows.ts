@@ -4,7 +4,7 @@
  */
 import { setInt32, uint32At } from '../../../../base/big-endian.ts'
 import { textOf, utf8 } from '../../../../base/bytes.ts'
-import { crc32c } from '../../../../base/crc32c.ts'
+import { crc32c, portableCrc32c } from '../../../../base/crc32c.ts'
 import { type TicketPosition } from '../api/flows.ts'
 import { type Sender } from '../schedule/entry.ts'
 import { keyTypes } from '../schedule/records.ts'
@@ -141,10 +141,48 @@ export interface RowSource {
   readonly get: <Kind extends RowKind>(kind: Kind, name: string) => Rows[Kind] | undefined
 }
 
-const keyStart = String.fromCharCode(keyTypes.flow)
+/**
+ * Keys and values live only until their round is appended. A separate buffer for each would cost more than encoding it,
+ * so they share larger ones.
+ */
+const slabBytes = 64 * 1024
+/** The most bytes that UTF-8 needs for one UTF-16 code unit. */
+const unitBytesMax = 3
+/** Below this, a view for `crc32c` costs more than it saves. */
+const nativeCrcBytes = 512
+let slab = new Uint8Array(0)
+let slabAt = 0
+
+/** Encodes a text between two gaps, which the caller fills. */
+function allocateAround(text: string, beforeBytes: number, afterBytes: number): Uint8Array {
+  const bytesMax = beforeBytes + text.length * unitBytesMax + afterBytes
+  if (slabAt + bytesMax > slab.length)
+    [slab, slabAt] = [new Uint8Array(Math.max(slabBytes, bytesMax)), 0]
+  const from = slabAt
+  let at = from + beforeBytes
+  for (let index = 0; index < text.length; index++) {
+    const code = text.charCodeAt(index)
+    if (code > 127) {
+      const rest = utf8(text.slice(index))
+      slab.set(rest, at)
+      at += rest.length
+      break
+    }
+    slab[at++] = code
+  }
+  slabAt = at + afterBytes
+  return slab.subarray(from, slabAt)
+}
 
 export function rowKey(kind: RowKind, name: string): Uint8Array {
-  return utf8(keyStart + kind + name)
+  const key = allocateAround(name, 2, 0)
+  key[0] = keyTypes.flow
+  key[1] = kind.charCodeAt(0)
+  return key
+}
+
+export function isRowOf(kind: RowKind, key: Uint8Array): boolean {
+  return key[1] === kind.charCodeAt(0)
 }
 
 export function rowNameOf(key: Uint8Array): string {
@@ -179,13 +217,17 @@ function sortable(value: number): string {
 
 export function encodeRow(row: object & { readonly bytes?: Uint8Array | undefined }): Uint8Array {
   const { bytes } = row
-  const json = utf8(JSON.stringify(bytes === undefined ? row : { ...row, bytes: undefined }))
-  const end = 4 + json.length + (bytes?.length ?? 0)
-  const value = new Uint8Array(end + 4)
-  setInt32(value, 0, json.length)
-  value.set(json, 4)
-  if (bytes !== undefined) value.set(bytes, 4 + json.length)
-  setInt32(value, end, crc32c(value.subarray(0, end)))
+  const json = JSON.stringify(bytes === undefined ? row : { ...row, bytes: undefined })
+  const value = allocateAround(json, 4, (bytes?.length ?? 0) + 4)
+  const end = value.length - 4
+  const jsonEnd = end - (bytes?.length ?? 0)
+  setInt32(value, 0, jsonEnd - 4)
+  if (bytes !== undefined) value.set(bytes, jsonEnd)
+  setInt32(
+    value,
+    end,
+    end < nativeCrcBytes ? portableCrc32c(value, 0, 0, end) : crc32c(value.subarray(0, end)),
+  )
   return value
 }
 

@@ -7,22 +7,31 @@ import { decodeRow, encodeRow, rowKey, type RowKind, type Rows } from './flow-ro
 
 type AnyRow = Rows[RowKind]
 
+/** A row has one slot and one object, because it is changed in place. */
+interface Slot {
+  readonly kind: RowKind
+  readonly name: string
+  /** Undefined if it is deleted. */
+  row: AnyRow | undefined
+  /** What the current round has done with it. */
+  use: 'none' | 'read' | 'changed'
+}
+
 /** A round takes no more work once it has touched this many rows, or bytes of records and results. */
 const rowCountMax = 6000
 const bytesMax = 3 * 1024 * 1024
-/** The cache holds up to twice this many rows. */
+/** The cache holds up to twice this many rows of each kind. */
 const generationSize = 10_000
 /** A job with more steps than this is too large for the cache. */
 const cachedWaitsMax = 4
+const cachedContentBytes = 256
+const cachedKinds = 'gjcpq'
 
 export class FlowTable {
   readonly #read: (key: Uint8Array) => Uint8Array | undefined
-  /** Every row that the round has changed. Undefined is a deletion. */
-  #changed = new Map<string, AnyRow | undefined>()
-  /** The other rows that the round has read from the index. A row must have one object, because it is changed in place. */
-  #loaded = new Map<string, AnyRow>()
-  #recent = new Map<string, AnyRow>()
-  #older = new Map<string, AnyRow>()
+  readonly #slots = new Map<RowKind, { recent: Map<string, Slot>; older: Map<string, Slot> }>()
+  /** The slots that the round has changed, or has read from the index. */
+  #used: Slot[] = []
   #visitCount = 0
   #bytes = 0
 
@@ -32,8 +41,7 @@ export class FlowTable {
 
   /** The share of the round's budget that is used. */
   get load(): number {
-    const rowCount = this.#changed.size + this.#loaded.size + this.#visitCount
-    return Math.max(rowCount / rowCountMax, this.#bytes / bytesMax)
+    return Math.max((this.#used.length + this.#visitCount) / rowCountMax, this.#bytes / bytesMax)
   }
 
   /** Counts work that touches no new row. */
@@ -44,52 +52,77 @@ export class FlowTable {
 
   /** A caller that changes the row must `put` it. */
   get<Kind extends RowKind>(kind: Kind, name: string): Rows[Kind] | undefined {
-    const key = kind + name
-    const row = this.#changed.has(key)
-      ? this.#changed.get(key)
-      : (this.#recent.get(key) ?? this.#older.get(key) ?? this.#loaded.get(key))
-    if (row !== undefined || this.#changed.has(key)) return row as Rows[Kind] | undefined // the key has the kind
+    const slot = this.#find(kind, name)
+    if (slot !== undefined) return slot.row as Rows[Kind] | undefined // the slot has that kind
     const value = this.#read(rowKey(kind, name))
     if (value === undefined) return undefined
-    const stored = decodeRow(kind, value)
+    const row = decodeRow(kind, value)
     this.#bytes += value.length
-    this.#loaded.set(key, stored)
-    return stored
+    this.#add({ kind, name, row, use: 'read' })
+    return row
+  }
+
+  /** Returns a job if it is cached. It may be ahead of the log. */
+  peek(ref: string): Rows['j'] | undefined {
+    return this.#find('j', ref)?.row as Rows['j'] | undefined // the slot has that kind
   }
 
   put<Kind extends RowKind>(kind: Kind, name: string, row: Rows[Kind] | undefined): void {
-    this.#changed.set(kind + name, row)
+    const slot = this.#find(kind, name)
+    if (slot === undefined) {
+      this.#add({ kind, name, row, use: 'changed' })
+      return
+    }
+    if (slot.use === 'none') this.#used.push(slot)
+    slot.row = row
+    slot.use = 'changed'
   }
 
-  /** Ends the round, and returns its records. Call `forget` if they are not appended. */
-  finish(): readonly ScheduleRecord[] {
-    const records: ScheduleRecord[] = []
-    for (const [key, row] of this.#changed) {
-      const kind = key[0] as RowKind // `put` wrote it
-      records.push({ type: 'flow', key: rowKey(kind, key.slice(1)), value: row && encodeRow(row) })
-      if (!'gjcpq'.includes(kind)) continue
-      this.#older.delete(key)
-      if (row !== undefined && isSmall(row)) this.#recent.set(key, row)
-      else this.#recent.delete(key)
+  /** Ends the round, and adds its records to a list. Call `forget` if they are not appended. */
+  finish(records: ScheduleRecord[]): void {
+    for (const slot of this.#used) {
+      const { kind, name, row, use } = slot
+      if (use === 'changed')
+        records.push({ type: 'flow', key: rowKey(kind, name), value: row && encodeRow(row) })
+      slot.use = 'none'
+      if (row !== undefined && cachedKinds.includes(kind) && keepsLittle(row)) continue
+      const { recent, older } = this.#slotsOf(kind)
+      if (!recent.delete(name)) older.delete(name)
     }
-    if (this.#recent.size > generationSize)
-      [this.#older, this.#recent] = [this.#recent, new Map<string, AnyRow>()]
-    if (this.#changed.size > 0) this.#changed = new Map()
-    if (this.#loaded.size > 0) this.#loaded = new Map()
+    for (const slots of this.#slots.values())
+      if (slots.recent.size > generationSize)
+        [slots.older, slots.recent] = [slots.recent, new Map<string, Slot>()]
+    this.#used = []
     this.#visitCount = this.#bytes = 0
-    return records
   }
 
   /** Drops the cached rows, which may be ahead of the log. */
   forget(): void {
-    this.#recent.clear()
-    this.#older.clear()
+    this.#slots.clear()
+  }
+
+  #slotsOf(kind: RowKind): { recent: Map<string, Slot>; older: Map<string, Slot> } {
+    return this.#slots.getOrInsertComputed(kind, noSlots)
+  }
+
+  #find(kind: RowKind, name: string): Slot | undefined {
+    const { recent, older } = this.#slotsOf(kind)
+    return recent.get(name) ?? (older.size === 0 ? undefined : older.get(name))
+  }
+
+  #add(slot: Slot): void {
+    this.#slotsOf(slot.kind).recent.set(slot.name, slot)
+    this.#used.push(slot)
   }
 }
 
-function isSmall(row: AnyRow & Partial<Pick<Rows['j'], 'bytes' | 'waits' | 'end'>>): boolean {
+function noSlots(): { recent: Map<string, Slot>; older: Map<string, Slot> } {
+  return { recent: new Map(), older: new Map() }
+}
+
+function keepsLittle(row: AnyRow & Partial<Pick<Rows['j'], 'bytes' | 'waits' | 'end'>>): boolean {
   const { bytes, waits, end } = row
-  const contentLength =
+  const contentBytes =
     (bytes?.length ?? 0) + (end?.error?.length ?? 0) + (end?.progress?.length ?? 0)
-  return contentLength <= 256 && (waits?.length ?? 0) <= cachedWaitsMax
+  return contentBytes <= cachedContentBytes && (waits?.length ?? 0) <= cachedWaitsMax
 }

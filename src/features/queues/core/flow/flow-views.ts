@@ -22,6 +22,8 @@ type Contents = Pick<FlowQuery, 'valueBytesMax' | 'wantsResults'>
 
 interface ViewSource {
   readonly rows: RowSource
+  /** Returns a job from the leader's cache, which may be ahead of `rows`. */
+  readonly peek: (ref: string) => JobRow | undefined
   readonly image: MetadataImage
   readonly access: FlowAccess
   /** The partition of `__scheduled`. */
@@ -84,7 +86,9 @@ export class FlowViews {
     const bytesMax = this.bytes + flowPartBytes
     for (let at = first; at < end && this.bytes < bytesMax; at++) {
       const ref = refAt(wait.group, wait.first + at)
-      const child = this.#source.rows.get('j', ref)
+      // The completed children of a job that has run no longer change, so the cache has them as they are committed.
+      const cached = job.children === undefined ? this.#source.peek(ref) : undefined
+      const child = cached?.state === 'completed' ? cached : this.#source.rows.get('j', ref)
       if (child === undefined) break
       children.push(this.viewOf(ref, child, query))
     }

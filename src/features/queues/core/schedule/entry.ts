@@ -14,7 +14,7 @@ import {
   type PartitionIndex,
   type TopicId,
 } from '../../../../base/id.ts'
-import { uuidFromBytes, uuidToBytes } from '../../../../base/uuid.ts'
+import { uuidAt, uuidFromBytes, uuidToBytes } from '../../../../base/uuid.ts'
 import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
 import { readRepeat, writeRepeat, type Repeat } from './repeating/repeat.ts'
 
@@ -295,7 +295,7 @@ export function writeTarget(writer: ByteWriter, target: Target): ByteWriter {
 }
 
 export function readTarget(reader: ByteReader): Target {
-  const id = topicId(uuidFromBytes(reader.bytes(16)))
+  const id = topicId(uuidAt(reader.bytes(16), 0))
   const partition = reader.int32()
   if (partition < 0) throw new MalformedBytesError(`not a partition: ${partition}`)
   return { topicId: id, partition: partitionIndex(partition) }

@@ -12,6 +12,7 @@
  * - A target has at most one delivery batch in flight, so the producer epochs that it sees only increase.
  */
 import { assert } from '../../../../base/assert.ts'
+import { ByteWriter } from '../../../../base/bytes.ts'
 import { offset, type Offset, partitionKey } from '../../../../base/id.ts'
 import { type ItemError, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
@@ -53,6 +54,7 @@ const roundBytesMax = 4 * 1024 * 1024
  */
 const deliveryBytesMax = 512 * 1024
 const inFlightBytesMax = 8 * 1024 * 1024
+const writerBytes = 16 * 1024
 
 /** An entry with its ID. */
 export interface StoredEntry {
@@ -112,6 +114,7 @@ export class Round {
   readonly #addedNames = new Map<string, string>()
   readonly #startedTargets = new Set<string>()
   #entryBytes = 0
+  #writer: ByteWriter | undefined
 
   constructor(schedule: Schedule, validator: EntryValidator, now: ClockReading, index: NameIndex) {
     this.#index = index
@@ -143,9 +146,16 @@ export class Round {
     return records
   }
 
+  /** The entries of a round share buffers, because allocating one costs more than encoding an entry. */
+  encode(entry: Entry): Uint8Array {
+    if (this.#writer === undefined || this.#writer.length >= writerBytes / 2)
+      this.#writer = new ByteWriter(writerBytes)
+    return encodeEntry(entry, this.#writer)
+  }
+
   /** Rewrites an entry, or deletes it. */
   write(id: Offset, entry: Entry | undefined): void {
-    const bytes = entry && encodeEntry(entry)
+    const bytes = entry && this.encode(entry)
     this.#entryBytes += bytes?.length ?? 0
     this.#changed.add(id)
     if (entry?.name === undefined) this.#rewritten.delete(id)
@@ -155,7 +165,7 @@ export class Round {
 
   /** Adds a new entry. With `key`, it also assigns that name to the entry. */
   add(entry: Entry, key?: Uint8Array): void {
-    const bytes = encodeEntry(entry)
+    const bytes = this.encode(entry)
     this.#entryBytes += bytes.length
     this.#added.push({ bytes, key })
     if (key !== undefined) this.#addedNames.set(nameOf(key), entry.principal)

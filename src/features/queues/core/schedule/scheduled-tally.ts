@@ -1,4 +1,5 @@
 /** Counts the scheduled records and deduplication windows, and lists the schedules of some topics, from the records of `__scheduled` in a backup. */
+import { decodeRow, isRowOf, rowNameOf } from '../flow/flow-rows.ts'
 import { decodeEntry } from './entry.ts'
 import { hasWindow } from './receipts.ts'
 import { scheduleCodec } from './records.ts'
@@ -15,6 +16,8 @@ export class ScheduledTally {
   readonly #topics: ReadonlySet<string>
   /** By partition and entry ID. Only a schedule has a name. */
   readonly #entries = new Map<string, Tallied>()
+  /** By queue and partition. */
+  readonly #flowCounts = new Map<string, Map<number, number>>()
   #byTopic: ReadonlyMap<string, readonly Tallied[]> | undefined
 
   constructor(topics: ReadonlySet<string>) {
@@ -24,6 +27,7 @@ export class ScheduledTally {
   /** The records of a partition must come in order. */
   replay(partition: number, keyed: KeyedRecord): void {
     const record = scheduleCodec.decode(keyed)
+    if (record?.type === 'flow') this.#replayFlow(partition, record.key, record.value)
     if (record?.type !== 'entry') return
     this.#byTopic = undefined
     const key = `${partition}-${record.id}`
@@ -37,6 +41,18 @@ export class ScheduledTally {
         isWindow,
         ...(entry.repeat && { name: entry.name ?? '' }),
       })
+  }
+
+  #replayFlow(partition: number, key: Uint8Array, value: Uint8Array | undefined): void {
+    const queue = isRowOf('c', key) ? rowNameOf(key) : undefined
+    if (queue === undefined || !this.#topics.has(queue)) return
+    const { waiting = 0, dead = 0 } = value === undefined ? {} : decodeRow('c', value)
+    this.#flowCounts.getOrInsertComputed(queue, () => new Map()).set(partition, waiting + dead)
+  }
+
+  /** The jobs of a queue that only their flows have, because they wait for children or are dead. */
+  flowJobCount(queue: string): number {
+    return [...(this.#flowCounts.get(queue)?.values() ?? [])].reduce((sum, count) => sum + count, 0)
   }
 
   /** `pendingCount` includes the records that could not be delivered, and `windowCount` the windows that had just ended. */

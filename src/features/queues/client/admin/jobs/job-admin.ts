@@ -41,7 +41,7 @@ import {
 import { allowsNewGroup, requireShareGroup } from '../require-share-group.ts'
 import { ScheduledAdmin } from '../../schedules/scheduled-admin.ts'
 import { JobLister, loggedInfo } from './job-lister.ts'
-import { flowInfo, type FlowMember } from '../../flows/flow-admin.ts'
+import { type FlowAdmin, flowInfo, type FlowMember } from '../../flows/flow-admin.ts'
 import { retryJob } from './retry-job.ts'
 
 /** The options of the calls about one job, besides `group`. */
@@ -54,6 +54,7 @@ const optionNames: Readonly<Record<string, readonly string[]>> = {
 const pollMs = { min: 2, max: 500 }
 
 export class JobAdmin {
+  readonly flows: FlowAdmin
   readonly #deps: JobAdminDeps
   readonly #finder: JobFinder
   readonly #lister: JobLister
@@ -62,6 +63,7 @@ export class JobAdmin {
   constructor(deps: JobAdminDeps) {
     this.#deps = deps
     this.#finder = new JobFinder(deps.cluster, deps.scheduledClient)
+    this.flows = this.#finder.flows
     this.#dead = new DeadJobs(deps, this.#finder)
     this.#lister = new JobLister(deps, this.#finder, this.#dead)
   }
@@ -110,7 +112,7 @@ export class JobAdmin {
       job = await this.#finder.refresh(job, query)
     }
     const state = job && (await this.#infoOf(job, query))?.state
-    if (job?.type === 'flow') return this.#finder.flows.cancel({ ...query, id: job.id }, state)
+    if (job?.type === 'flow') return this.flows.cancel({ ...query, id: job.id }, state)
     if (job === undefined || state === undefined || state === 'completed' || state === 'dead')
       return { isCancelled: false, state }
     const use = { option: 'group', group: query.group, allowsNew: () => allowsNew }
@@ -204,12 +206,7 @@ export class JobAdmin {
     const query = await this.#queryOf('getFlow', topic, id, options)
     if (query === undefined) return undefined
     const job = await this.#finder.find(query)
-    return job?.type === 'flow' ? this.#finder.flows.outline({ ...query, id: job.id }) : undefined
-  }
-
-  /** Cancels the jobs of a job queue that wait for children. */
-  async purgeParents(topic: string, group: string, deadlineOfStep: () => Deadline): Promise<void> {
-    await this.#finder.flows.purge({ topic, group }, deadlineOfStep)
+    return job?.type === 'flow' ? this.flows.outline({ ...query, id: job.id }) : undefined
   }
 
   /** The backoff of a ticket ends like that of any record. */
@@ -218,7 +215,7 @@ export class JobAdmin {
     state: JobState | undefined,
     query: JobQuery,
   ): Promise<boolean> {
-    const { flows } = this.#finder
+    const { flows } = this
     const { id, topic, view } = job
     if (state === 'dead' || state === 'scheduled') return flows.retry({ ...query, id })
     const description = await flows.ticketOf(view, query.deadline)
@@ -256,7 +253,7 @@ export class JobAdmin {
     await discardJobs(cluster, group, [discard], deadline)
     const after = await this.#finder.refresh(job, query)
     // The job has added children meanwhile.
-    if (after?.type === 'flow') return this.#finder.flows.cancel({ ...query, id: after.id })
+    if (after?.type === 'flow') return this.flows.cancel({ ...query, id: after.id })
     const { state, cancelledIn, retry, originId } =
       after?.type === 'logged' ? after.description : job.description
     if (isUnfinished(state)) {
@@ -288,7 +285,7 @@ export class JobAdmin {
     const { id } = query
     if (job.type === 'delayed') return { id, ...delayedInfo(job) }
     if (job.type === 'flow') {
-      const info = await this.#finder.flows.infoOf({ ...query, id: job.id })
+      const info = await this.flows.infoOf({ ...query, id: job.id })
       return info && { ...info, id }
     }
     const [info] = await this.#lister.infosOf(job.topic, [job.description], query)
