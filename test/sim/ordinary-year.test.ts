@@ -14,6 +14,7 @@ test('in a year without hardware faults, the default settings lose no record and
       'cluster stops': 0,
       deployments: 0,
       imports: 0,
+      flows: 0,
       'added partitions': 0,
       'retried dead letters': 0,
       'offset resets': 0,

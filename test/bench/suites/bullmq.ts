@@ -74,6 +74,8 @@ export function bullmq(roundCount: number, names: readonly string[]): Suite {
             ...timing,
             // At 500 jobs/s, V8 compiles for about 25 s, and on two cores that delays the jobs.
             ...(work === 'paced' && !isQuick && { warmUpSeconds: 30 }),
+            // Both sides of flows run far more code, which V8 still compiles after a few seconds.
+            ...(work === 'fan-in' && !isQuick && { warmUpSeconds: 12 }),
             work,
             name: `jobs-${index}-${round.size}`,
           })

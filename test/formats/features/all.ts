@@ -1,6 +1,7 @@
 /** The features of an archive, in the order in which they are written and checked. */
 import { type Feature } from '../feature.ts'
 import { groups, openTransaction, transactions } from './coordinators.ts'
+import { flows } from './flows.ts'
 import { declaredSchedules, followedJobs, orderedJobs, outboxJobs } from './job-queues.ts'
 import { keyStarts, uncountedWait } from './key-limits.ts'
 import { keyOrder } from './key-order.ts'
@@ -17,7 +18,7 @@ const features = [
   [records, compaction, erasure, groups, transactions, streams, streamsHistory],
   [queue, queueLimits, jobStatuses, scheduledRecords, schedules, deduplication, receipts],
   [orderedJobs, followedJobs, outboxJobs, declaredSchedules],
-  [keyStarts, uncountedWait],
+  [keyStarts, uncountedWait, flows],
   [tiered, table, erasedRows, restorePoints],
   [runningJob, openTransaction, journal],
 ].flat()

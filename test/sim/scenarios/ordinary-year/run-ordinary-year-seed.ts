@@ -124,6 +124,7 @@ class OrdinaryYear {
     this.#watchProgress()
     await this.#supervise()
     while (cluster.wallMs() < lastEventAtMs) {
+      if (random.chance(0.3)) await this.#storefront.addAlbum()
       await this.#drawEvent()
       await this.#storefront.trade(0.5)
       await this.#settle()

@@ -14,6 +14,7 @@ import {
   mailRetry,
   openQueues,
   orders,
+  pagesOf,
   retriesOf,
   thumbnails,
   type World,
@@ -105,7 +106,12 @@ export const programs: readonly Program[] = [
   },
   {
     name: 'workers',
-    readers: [queue('mails', mailRetry), queue('transfers'), queue('reports', { attempts: 1 })],
+    readers: [
+      queue('mails', mailRetry),
+      queue('transfers'),
+      queue('reports', { attempts: 1 }),
+      queue('albums'),
+    ],
     run: runWorkers,
   },
 ]
@@ -124,7 +130,7 @@ export function analyticsProgram(name: string): Program {
 
 async function runWorkers(process: ServiceProcess): Promise<void> {
   const { checker, digests, troubles, cluster } = process.world
-  const { mails, transfers, reports } = await openQueues(process.client, process.release)
+  const { mails, transfers, reports, albums } = await openQueues(process.client, process.release)
   const awaitChild = async ({ id }: Item): Promise<void> => {
     const trouble = troubles.get(id)
     if (trouble?.type !== 'parent') return
@@ -153,6 +159,15 @@ async function runWorkers(process: ServiceProcess): Promise<void> {
         process.handle('reports', value, attempt, { work: async () => awaitChild(value) }),
       options,
     ),
+    // The checker compares what a parent has received from its children.
+    albums.work(async ({ value, step, waitFor, children }) => {
+      cluster.simulate(500)
+      if (value.pages !== undefined && step === 0) return waitFor(pagesOf(albums, value))
+      const results = await Array.fromAsync(children.results(albums))
+      checker.handlerStarted('albums', value.id, results.join())
+      checker.handlerEnded('albums', value.id)
+      return value.id
+    }, options),
   ]
   await Promise.all(workers.map(async ({ done }) => done))
 }

@@ -1,4 +1,5 @@
 /** The topics and queues of the shop in the `ordinary-year` scenario, as the module that all its processes import. */
+import { type FlowJob } from '../../../../src/features/queues/client/flows/flow-job.ts'
 import { type Random } from '../../../../src/base/random.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { type PortableClient } from '../../../portable-client.ts'
@@ -23,6 +24,13 @@ export interface Item {
   readonly template?: number
   /** An optional field of the second release, which the schema of the first one drops. */
   readonly locale?: string
+}
+
+/** A job of a flow. A parent has the IDs of its pages, the last of which is not due before `lastDueAtMs`. */
+export interface Album {
+  readonly id: string
+  readonly pages?: readonly string[]
+  readonly lastDueAtMs?: number
 }
 
 export interface CustomerKey {
@@ -81,6 +89,8 @@ export interface Queues {
   readonly transfers: JobQueue<Item>
   /** Has jobs that await other jobs. */
   readonly reports: JobQueue<Item>
+  /** Has flows, whose parents wait for weeks. */
+  readonly albums: JobQueue<Album, string>
 }
 
 export async function createTopics({ admin }: PortableClient): Promise<void> {
@@ -99,12 +109,22 @@ export async function createTopics({ admin }: PortableClient): Promise<void> {
 
 export async function openQueues(client: PortableClient, release: number): Promise<Queues> {
   const schema = mailSchema(release)
-  const [mails, transfers, reports] = await Promise.all([
+  const [mails, transfers, reports, albums] = await Promise.all([
     client.jobs<Item>('mails', { version: release, schema, retry: mailRetry, partitions: 2 }),
     client.jobs<Item>('transfers', { orderBy: ({ account = '' }) => account, partitions: 2 }),
     client.jobs<Item>('reports', { retry: { attempts: 1 }, results: true }),
+    client.jobs<Album, string>('albums', { results: true }),
   ])
-  return { mails, transfers, reports }
+  return { mails, transfers, reports, albums }
+}
+
+export function pagesOf(
+  albums: Queues['albums'],
+  { pages = [], lastDueAtMs }: Album,
+): readonly FlowJob[] {
+  return pages.map((id, at) =>
+    albums.job({ id }, at === pages.length - 1 ? { deliverAtMs: lastDueAtMs } : {}),
+  )
 }
 
 export function oneOf<T>(random: Random, choices: readonly T[]): T {

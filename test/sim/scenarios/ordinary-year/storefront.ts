@@ -18,6 +18,7 @@ import {
   oneOf,
   openQueues,
   orders,
+  pagesOf,
   type Queues,
   thumbnails,
   visits,
@@ -120,6 +121,26 @@ export class Storefront {
     await this.#add('reports', {}, {}, childMs)
   }
 
+  /** Adds a flow whose first result must last until its second child is due. Every other parent adds the children itself. */
+  async addAlbum(): Promise<void> {
+    const { checker, cluster, random, note } = this.#world
+    const { albums } = this.#queues
+    const id = `albums-${this.#books.itemCount++}`
+    const pages = [`${id}-first`, `${id}-last`] as const
+    const delayMs = oneOf(random, [0, hourMs, 10 * dayMs, 40 * dayMs])
+    const lastDueAtMs = Math.floor(Math.min(cluster.wallMs() + delayMs, this.#books.lastDueAtMs))
+    const album = { id, pages, lastDueAtMs }
+    checker.sending({ id: pages[0], source: 'albums', text: '' })
+    checker.sending({ id: pages[1], source: 'albums', text: '', dueAtMs: lastDueAtMs })
+    checker.sending({ id, source: 'albums', text: pages.join(), dueAtMs: lastDueAtMs })
+    const items = [...pages, id].map((one) => ({ id: one }))
+    await this.#call(items, async () => {
+      await albums.add(album, random.chance(0.5) ? {} : { children: pagesOf(albums, album) })
+      for (const item of items) checker.acknowledged(item.id)
+      note('flows', { id, lastDueAtMs })
+    })
+  }
+
   async #addTransfer(): Promise<void> {
     const account = `account-${this.#world.random.below(3)}`
     await this.#add('transfers', { account }, this.#delay(0.1))
@@ -133,7 +154,7 @@ export class Storefront {
   }
 
   async #add(
-    queue: keyof Queues,
+    queue: Exclude<keyof Queues, 'albums'>,
     fields: Omit<Item, 'id'>,
     options: AddJobOptions,
     childMs?: number,

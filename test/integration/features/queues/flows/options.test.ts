@@ -1,0 +1,215 @@
+/** Tests flows with the other options and operations of queues, and with ACLs. */
+import { expect, test } from 'vitest'
+import { type NewAcl } from '../../../../../src/client/admin/security-admin.ts'
+import { flowTable } from '../../../../../src/features/queues/cli/flow-table.ts'
+import { onCluster } from '../../../client/cluster-fixture.ts'
+import { secured } from '../schedule/schedule-fixture.ts'
+import { statesOf, useFlowCluster } from './flow-fixture.ts'
+
+const on = useFlowCluster()
+
+test('a purge cancels the waiting parents of a queue, and fails those of its children elsewhere', async () => {
+  const [parents, children] = [await on.open(), await on.open()]
+  const first = await parents.add('p', {
+    children: [children.job('now'), children.job('later', { delayMs: 1e6 })],
+  })
+  await on.cluster.advance(500)
+  expect(await children.purge()).toBe(2)
+  await on.cluster.advance(5000)
+  expect(await statesOf(parents, first.id)).toEqual(['dead', ' cancelled', ' cancelled'])
+  await first.retry()
+  expect(await statesOf(parents, first.id)).toEqual(['waiting-children', ' waiting', ' scheduled'])
+  expect(await parents.purge()).toBe(1)
+  expect(await statesOf(parents, first.id)).toEqual(['cancelled', ' cancelled', ' cancelled'])
+  expect(await children.counts()).toMatchObject({ waiting: 0, scheduled: 0 })
+})
+
+test('the jobs of a deleted queue are dead, and run once it exists again', async () => {
+  const [parents, children] = [await on.open(), await on.open()]
+  const parent = await parents.add('p', { children: [children.job('c')] })
+  await on.cluster.advance(500)
+  await on.client.admin.deleteTopic(children.name)
+  await expect(parent.result()).rejects.toThrow(`the topic ${children.name} was deleted`)
+  await on.client.admin.createTopic(children.name)
+  await parent.retry()
+  const again = await on.cluster
+    .client()
+    .jobs(children.name, { results: true, retry: { when: () => false }, adopt: true })
+  await using _children = again.work(() => 'child')
+  await using _parents = parents.work(async (job) =>
+    (await Array.fromAsync(job.children.results(again))).join(),
+  )
+  expect(await parent.result()).toBe('child')
+})
+
+test('a child that a lower-level worker completes still releases its parent', async () => {
+  const [parents, children] = [await on.open(), await on.open()]
+  await using lower = on.client.queue(children.name, { group: children.name })
+  const running = lower.run(() => 'from below', { results: true })
+  await using _parents = parents.work(async (job) =>
+    (await Array.fromAsync(job.children.results(children))).join(),
+  )
+  expect(await (await parents.add('p', { children: [children.job('c')] })).result()).toBe(
+    'from below',
+  )
+  await lower.close()
+  await running
+})
+
+test('an expired or timed-out child is dead, and the time to live of a parent starts when it is ready', async () => {
+  const queue = await on.open()
+  const expired = await queue.add('p', { children: [queue.job('c', { ttlMs: 100 })] })
+  const patient = await queue.add('p', {
+    ttlMs: 2000,
+    children: [queue.job('c', { delayMs: 5000 })],
+  })
+  const hung = await queue.add('p', { children: [queue.job('hangs')] })
+  await on.cluster.advance(1000)
+  const handler = async ({ value }: { value: string }) =>
+    value === 'hangs' ? new Promise<string>(() => undefined) : value
+  await using _worker = queue.work(handler, { handlerTimeoutMs: 200, concurrency: 3 })
+  await expect(expired.result()).rejects.toThrow('outlived its ttlMs')
+  await expect(hung.result()).rejects.toThrow('exceeded handlerTimeoutMs')
+  expect(await patient.result()).toBe('p')
+})
+
+test('a retry ends the delay of a child', async () => {
+  const queue = await on.open({ priorities: { high: 2, normal: 1 } })
+  const parent = await queue.add('p', {
+    children: [queue.job('c', { delayMs: 1e9, priority: 'high' })],
+  })
+  const [child] = await queue.list('scheduled')
+  expect(await queue.get(child?.id ?? '')).toMatchObject({
+    state: 'scheduled',
+    priority: 'high',
+    value: 'c',
+  })
+  expect(await queue.retry(child?.id ?? '')).toEqual({ isRetried: true, state: 'scheduled' })
+  await using _worker = queue.work(({ value }) => value)
+  expect(await parent.result()).toBe('p')
+  await on.cluster.advance(500)
+  expect(await queue.counts()).toMatchObject({ scheduled: 0, completed: 2 })
+})
+
+test('the jobs of a batch wait and continue separately, and children of one key keep their order', async () => {
+  const queue = await on.open({ orderBy: (value) => value[0] ?? '', partitions: 3 })
+  const leaves: string[] = []
+  await using _worker = queue.workBatch(
+    async (jobs) => {
+      for (const job of jobs)
+        if (job.value.length > 1) job.complete(String(leaves.push(job.value)))
+        else if (job.step === 0)
+          job.waitFor([1, 2, 3].map((at) => queue.job(job.value + String(at))))
+        else job.complete(String((await Array.fromAsync(job.children.results(queue))).length))
+    },
+    { size: 10, waitMs: 20 },
+  )
+  const parents = await queue.addMany(['a', 'b'])
+  expect(await Promise.all(parents.map(async (one) => one.result()))).toEqual(['3', '3'])
+  expect(leaves.filter((value) => value.startsWith('a'))).toEqual(['a1', 'a2', 'a3'])
+})
+
+test('the outline of a flow is drawn from its root, whichever job is named', async () => {
+  const queue = await on.client.jobs<string>('drawn', { version: 1 })
+  const wide = queue.job('wide', {
+    optional: true,
+    children: Array.from({ length: 22 }, () => queue.job('x')),
+  })
+  const root = await queue.add('root', { children: [wide, queue.job('last')] })
+  const { rows } = flowTable((await queue.flow(root.id.replace(/0$/, '2'))) ?? [])
+  const lines = rows.map(([tree, , state, children]) => `${tree} ${state} ${children}`.trim())
+  expect([...lines.slice(0, 3), ...lines.slice(-2)]).toEqual([
+    'drawn waiting-children 0 of 2 done',
+    '├─ drawn waiting-children (optional) 0 of 22 done',
+    '│  ├─ drawn waiting -',
+    '│  └─ 2 more',
+    '└─ drawn waiting -',
+  ])
+})
+
+test('every call needs its ACLs on each queue of the flow', async () => {
+  const grant = (
+    role: string,
+    operation: NewAcl['operation'],
+    names: readonly string[],
+  ): NewAcl[] =>
+    names.flatMap((name) =>
+      (['topic', 'group'] as const)
+        .filter((type) => type === 'topic' || operation !== 'write')
+        .map((resourceType) => ({
+          principal: `User:${role}`,
+          operation,
+          resourceType,
+          name,
+          patternType: 'prefixed',
+        })),
+    )
+  const acls = [
+    ...['sender', 'partial', 'worker'].flatMap((role) => [
+      ...grant(role, 'describe', ['p', 'c']),
+      ...grant(role, 'describe-configs', ['p', 'c']),
+    ]),
+    ...grant('sender', 'write', ['p', 'c']),
+    ...grant('partial', 'write', ['p']),
+    ...grant('partial', 'read', ['p']),
+    ...grant('worker', 'read', ['p', 'c']),
+    ...grant('worker', 'write', ['p.dead', 'c.dead']),
+  ]
+  const settings = {
+    ...secured,
+    'scheduled.topic.num.partitions': '1',
+    'share.coordinator.state.topic.num.partitions': '1',
+  }
+  await onCluster(
+    1,
+    async ({ newClient, sleep }) => {
+      await using clients = new AsyncDisposableStack()
+      const as = async (role?: string) => {
+        const client = clients.use(
+          newClient(role === undefined ? {} : { clientId: `User:${role}` }),
+        )
+        const options = { results: true, retry: { attempts: 1 } }
+        return {
+          client,
+          p: await client.jobs<string>('p', options),
+          c: await client.jobs<string>('c', options),
+        }
+      }
+      await (await as()).client.admin.acls.add(acls)
+      await sleep(500)
+      const [sender, partial, worker] = [
+        await as('sender'),
+        await as('partial'),
+        await as('worker'),
+      ]
+      const denied = { code: expect.stringMatching(/_AUTHORIZATION_FAILED$/) as string }
+      await expect(partial.p.add('p', { children: [partial.c.job('c')] })).rejects.toMatchObject(
+        denied,
+      )
+      const { id } = await sender.p.add('p', { children: [sender.c.job('c')] })
+      await expect(sender.p.get(id)).rejects.toMatchObject(denied)
+      await expect(partial.p.cancel(id)).rejects.toMatchObject(denied)
+      let isBroken = true
+      worker.c.work(() => {
+        if (isBroken) throw new Error('SECRET')
+        return 'SECRET'
+      })
+      await expect(worker.p.result(id)).rejects.toThrow('SECRET')
+      const seen = JSON.stringify([
+        await partial.p.get(id),
+        await partial.p.flow(id),
+        await partial.p.list('dead'),
+      ])
+      expect(seen).toMatch(/a child has failed/)
+      expect(seen).not.toMatch(/SECRET|"c"/)
+      await expect(partial.p.retry(id)).rejects.toMatchObject(denied)
+      isBroken = false
+      await worker.p.retry(id)
+      const blind = partial.p.work(async ({ children }) => Array.fromAsync(children.results('c')))
+      await expect(blind.done).rejects.toThrow('may not read child 0')
+      worker.p.work(async ({ children }) => Array.fromAsync(children.results('c')))
+      expect(await worker.p.result(id)).toEqual(['SECRET'])
+    },
+    { settings },
+  )
+})
