@@ -116,7 +116,7 @@ export const caveats: readonly Caveat[] = [
   ),
   caveat(
     'requested',
-    /restore (would )?loses? everything|due during the restore point|last complete restore point|restore point can lack parts|transaction may then lack/,
+    /restore (would )?loses? everything|(due|ended) during the restore point|last complete restore point|restore point can lack parts|transaction may then lack/,
     'A restore returns to its restore point. A partial or corrupt one is restored only on request.',
   ),
   caveat(

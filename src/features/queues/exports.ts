@@ -22,7 +22,7 @@ export {
   type FlowJobs,
   type ParentOptions,
 } from './client/flows/flow-job.ts'
-export { type ChildJob, type JobChildren } from './client/flows/job-children.ts'
+export { type ChildJob, type ChildQueue, type JobChildren } from './client/flows/job-children.ts'
 export { withPriority } from './client/worker/priorities.ts'
 export { type Queue } from './client/worker/queue.ts'
 export {

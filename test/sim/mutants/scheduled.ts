@@ -123,8 +123,8 @@ export const scheduledMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a send learns its outcome before its record is deduplicated',
     file: 'src/features/queues/broker/schedule/schedule-replica.ts',
-    find: 'found.value.index.resolvedEnd() >= end',
-    replacement: 'found.value.index.position().end >= end',
+    find: ': index.resolvedEnd()) >= end',
+    replacement: ': index.position().end) >= end',
   },
   {
     ...defaults,

@@ -1,7 +1,11 @@
 /** Draws the outline of a flow as a tree, for `sluice job show`. */
 import { textCell } from '../../../app/cli/records/record-cells.ts'
 import { type FlowMember } from '../client/flows/flow-admin.ts'
-import { childrenText, flowBranchOf, type FlowBranch } from '../core/views/flow-branches.ts'
+
+interface FlowBranch {
+  readonly job: FlowMember
+  readonly children: FlowBranch[]
+}
 
 export function flowTable(members: readonly FlowMember[]): {
   readonly head: readonly string[]
@@ -40,4 +44,24 @@ function rowsOf(
   )
   const more = omittedCount === 0 ? [] : [[`${indent}└─ ${omittedCount} more`, '', '', '', '']]
   return [own, ...below, ...more]
+}
+
+function flowBranchOf(members: readonly FlowMember[]): FlowBranch | undefined {
+  const path: FlowBranch[] = []
+  for (const job of members) {
+    const branch = { job, children: [] }
+    path[job.depth - 1]?.children.push(branch)
+    path[job.depth] = branch
+  }
+  return path[0]
+}
+
+/** For example `497 of 500 done, 1 failed`. Undefined for a job without children. */
+function childrenText({
+  childCount,
+  unfinishedCount,
+  failedCount,
+}: FlowMember): string | undefined {
+  if (childCount === 0) return undefined
+  return `${childCount - unfinishedCount} of ${childCount} done${failedCount > 0 ? `, ${failedCount} failed` : ''}`
 }

@@ -1,9 +1,8 @@
-/** Draws the flow of a job as nested lists, with the state of each job and a link to it. */
+/** Draws the flow of a job as an indented list, with the state of each job and a link to it. */
 import type { VNode } from 'preact'
 import { Badge, type Tone } from '../../../console/components/basics.tsx'
 import { count, escapeControls } from '../../../console/format.ts'
 import { link } from '../../../console/route.ts'
-import { childrenText, type FlowBranch, flowBranchOf } from '../core/views/flow-branches.ts'
 import type { FlowMemberView, JobView } from '../core/views/job-views.ts'
 
 const tones: Readonly<Record<JobView['state'], Tone>> = {
@@ -28,24 +27,31 @@ export function Flow({
   readonly members: readonly FlowMemberView[]
   readonly current: string
 }): VNode {
-  const root = flowBranchOf(members)
   return (
     <ul class="sheet flow" aria-label="Flow">
-      {root && <Branch branch={root} current={current} />}
+      {members.map((job) => (
+        <Member job={job} isCurrent={job.id === current} />
+      ))}
     </ul>
   )
 }
 
-function Branch({
-  branch: { job, children },
-  current,
+function Member({
+  job,
+  isCurrent,
 }: {
-  readonly branch: FlowBranch
-  readonly current: string
+  readonly job: FlowMemberView
+  readonly isCurrent: boolean
 }): VNode {
-  const { id, queue, state, isOptional, omittedCount, lastError } = job
+  const { depth, id, queue, state, childCount, failedCount, omittedCount, lastError } = job
+  const notes = [
+    job.isOptional && 'optional',
+    childCount > 0 && `${count(childCount - job.unfinishedCount)} of ${count(childCount)} done`,
+    failedCount > 0 && `${count(failedCount)} failed`,
+    omittedCount > 0 && `${count(omittedCount)} not shown`,
+  ]
   return (
-    <li>
+    <li aria-level={depth + 1} style={{ '--depth': depth }}>
       <StateBadge state={state} />{' '}
       {id === undefined || queue === undefined ? (
         'A job that you may not read'
@@ -53,23 +59,13 @@ function Branch({
         <a
           class="name"
           href={link(['queues', queue, queue], { job: id })}
-          aria-current={id === current ? 'page' : undefined}
+          aria-current={isCurrent ? 'page' : undefined}
         >
           {escapeControls(`${queue} ${id}`)}
         </a>
       )}{' '}
-      <span class="dim">
-        {[isOptional && 'optional', childrenText(job)].filter(Boolean).join(', ')}
-      </span>
+      <span class="dim">{notes.filter(Boolean).join(', ')}</span>
       {lastError !== undefined && <div class="dim small">{escapeControls(lastError)}</div>}
-      {children.length + omittedCount > 0 && (
-        <ul>
-          {children.map((child) => (
-            <Branch branch={child} current={current} />
-          ))}
-          {omittedCount > 0 && <li class="dim">{count(omittedCount)} more</li>}
-        </ul>
-      )}
     </li>
   )
 }

@@ -32,6 +32,7 @@ const readsOf = (name: string, jobId: string): Readonly<Record<string, readonly 
   'schedules.remove': [[name, 'a', preview]], 'deadLetters.list': [[name]],
   'queues.purge': [[name, { ...group, scheduled: true, dryRun: true }]], 'queues.limits': [['workers']],
   'queues.getJob': [[name, jobId, group], [name, '0-0', group]], 'queues.listJobs': [[name, { ...group, state: 'waiting' }]],
+  'queues.getFlow': [[name, jobId, group], [name, '0-0', group]],
   'queues.countJobs': [[name, group]],
   'queues.waitForResult': [[name, jobId, { ...group, timeoutMs: 30_000 }]],
   'schemas.describe': [[]], 'schemas.list': [[]], 'schemas.version': [[name]], 'schemas.get': [[1]], 'schemas.resolve': [[1]],

@@ -17,7 +17,7 @@ import {
   flowRecordBytes,
   type NewFlowJob,
 } from '../../core/api/flows.ts'
-import { jobIdAt, refAt } from '../../core/flow/flow-ids.ts'
+import { jobIdAt, newGroupId, refAt } from '../../core/flow/flow-ids.ts'
 import { type FlowClient } from './flow-client.ts'
 
 /** Jobs from `queue.job`: an array, or a generator that produces them one at a time. */
@@ -167,7 +167,8 @@ export class GroupWriter {
   #partition: number | undefined
 
   constructor(client: FlowClient, change: FlowChange, deadline: () => Deadline) {
-    this.group = client.cluster.ports.entropy.uuid()
+    const { clock, entropy } = client.cluster.ports
+    this.group = newGroupId(clock.wallMs(), entropy.uuid())
     this.#client = client
     this.#change = change
     this.#deadline = deadline

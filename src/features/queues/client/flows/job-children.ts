@@ -4,7 +4,6 @@ import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { rejectOption } from '../../../../client/handler/options.ts'
 import { type FlowJobView } from '../../core/api/flows.ts'
-import type { JobQueue } from '../jobs/job-queue.ts'
 
 /** A child as its parent sees it. Only an optional one can be dead or cancelled. */
 export type ChildJob<R = unknown> = {
@@ -17,14 +16,24 @@ export type ChildJob<R = unknown> = {
   | { readonly state: 'dead' | 'cancelled'; readonly lastError: string | undefined }
 )
 
+/** The part of a `JobQueue` that names the queue of some children, and types their results. */
+export interface ChildQueue<R> {
+  /** The name of the queue. */
+  readonly name: string
+  /** Only its type is used. */
+  readonly result: (id: string) => Promise<R>
+  /** @internal */
+  readonly storesResults: () => Promise<boolean>
+}
+
 /** The children of one step of a job. Name their queue by its `JobQueue`, which types the results, or by its name. */
 export interface JobChildren {
   /** The number of children, in all queues. */
   readonly count: number
   /** Yields the results of the completed children in a queue, in the order in which they were added. The queue needs `results`. */
-  readonly results: <T, R>(queue: JobQueue<T, R> | string) => AsyncIterable<R>
+  readonly results: <R>(queue: ChildQueue<R> | string) => AsyncIterable<R>
   /** Like `results`, but yields every child in the queue with its outcome. It needs no `results`. */
-  readonly of: <T, R>(queue: JobQueue<T, R> | string) => AsyncIterable<ChildJob<R>>
+  readonly of: <R>(queue: ChildQueue<R> | string) => AsyncIterable<ChildJob<R>>
 }
 
 /** Returns a non-empty prefix of the children from this index on. */
@@ -51,14 +60,14 @@ export function jobChildren(count: number, read: ReadPage): JobChildren {
   }
   return {
     count,
-    async *results<T, R>(queue: JobQueue<T, R> | string) {
+    async *results<R>(queue: ChildQueue<R> | string) {
       nameOfQueue(queue)
       if (typeof queue === 'object' && !(await queue.storesResults()))
         rejectOption(`queue ${queue.name} stores no results: declare it with results: true`)
       for await (const [view] of views(queue))
         if (view.state === 'completed') yield resultOf<R>(view)
     },
-    async *of<T, R>(queue: JobQueue<T, R> | string) {
+    async *of<R>(queue: ChildQueue<R> | string) {
       for await (const [view, index] of views(queue)) {
         const { jobId: id, state, lastError } = view
         yield state === 'completed'

@@ -18,7 +18,7 @@ import {
   type ScheduledOutcome,
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
-import { aliasNameOf } from '../../core/schedule/aliases.ts'
+import { aliasNameOf } from '../../core/schedule/alias-names.ts'
 import { partitionOfName } from '../../core/schedule/scheduled-partition.ts'
 import { throwItemError } from '../../../../client/cluster/lost-response.ts'
 import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'

@@ -6,11 +6,7 @@ import { type JobReport } from '../../core/api/jobs.ts'
 import { recordIdOf, topicIdOf } from '../../../../protocol/core/record/record-id.ts'
 import { type RetryOwner, retryNameOf } from '../../../../protocol/core/record/retry-headers.ts'
 import { ttlMsOf } from '../../../../protocol/core/record/ttl-header.ts'
-import {
-  type Acknowledgement,
-  orderedWaitMsMax,
-  releaseWaitMsMax,
-} from '../../core/api/share-groups.ts'
+import { orderedWaitMsMax, releaseWaitMsMax } from '../../core/api/share-groups.ts'
 import { Notifier } from '../../../../runtime/notifier.ts'
 import { readOrigins } from '../../../../client/admin/ownership-facts.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
@@ -49,18 +45,12 @@ import {
 } from '../flows/flow-worker.ts'
 import { type FlowJobs } from '../flows/flow-job.ts'
 import { type Admission } from './admission.ts'
-import { type Job, JobContext, type StartGate } from './job.ts'
+import { type AckDecision, type Job, JobContext, type JobOutcome, type StartGate } from './job.ts'
 import { failureReport, JobReporter, lostLockError } from './job-reporter.ts'
 import { deferralMs, jobVersionOf, workerVersion } from './newer-jobs.ts'
 import { type QueuedRecord, type QueueHandler, type QueueRunOptions } from './queue-options.ts'
 import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
 import { jobIdIn } from '../../../../protocol/core/record/job-id-header.ts'
-
-/** The acknowledgement that the worker sends for a record. */
-export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs' | 'report'>
-
-/** A job of a flow is acknowledged only once the flow has its outcome, but needs no handler slot meanwhile. */
-export type JobOutcome = AckDecision | { readonly later: Promise<AckDecision> }
 
 /** Messages to a job's partition leader before the job is acknowledged. */
 interface JobChannel<K, V> {

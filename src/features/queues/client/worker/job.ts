@@ -4,7 +4,7 @@
  */
 import { offset, type Offset, type TopicId } from '../../../../base/id.ts'
 import { type JobReport } from '../../core/api/jobs.ts'
-import { type AcquiredRange } from '../../core/api/share-groups.ts'
+import { type Acknowledgement, type AcquiredRange } from '../../core/api/share-groups.ts'
 import { type PartitionOrigin } from '../../../../config/record-origins.ts'
 import { PartitionReader } from '../../../../client/core/partition-reader.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
@@ -27,6 +27,12 @@ import { hasSchemas } from '../../../../client/schema-binding.ts'
  * backup, up to 2 × 128 MiB, and a worker may receive the same batch again with each of its records.
  */
 const sharedBytesMax = 1_048_576
+
+/** The acknowledgement that the worker sends for a record. */
+export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs' | 'report'>
+
+/** A job of a flow is acknowledged only once the flow has its outcome, but needs no handler slot meanwhile. */
+export type JobOutcome = AckDecision | { readonly later: Promise<AckDecision> }
 
 /** The partition that a record was read from. */
 export interface JobSource<K, V> extends RecordSource<K, V> {

@@ -19,14 +19,9 @@ import { type SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
 import { positionOf } from '../../../../client/handler/failure-handler.ts'
 import { handlerSliceMs } from '../../../../client/cluster/deadline.ts'
 import { type Admission } from './admission.ts'
-import { type Job, type StartGate } from './job.ts'
+import { type AckDecision, type JobOutcome, type Job, type StartGate } from './job.ts'
 import { type Batching, JobBatch } from './job-batch.ts'
-import {
-  type AckDecision,
-  type JobOutcome,
-  returnUncounted,
-  type JobProcessor,
-} from './job-processor.ts'
+import { returnUncounted, type JobProcessor } from './job-processor.ts'
 import { type QueueOptions } from './queue-options.ts'
 import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
 import { type ShareMember } from './share-member.ts'

@@ -74,7 +74,7 @@ export type TicketPosition = Value<typeof ticketPosition>
 
 /** Some jobs of a group, which is the jobs that one call adds. They start once its last part is stored. */
 const flowPart = shape({
-  /** A random ID of 22 characters. A repeated part has no effect. */
+  /** A unique ID of 22 characters. A repeated part has no effect. */
   group: text,
   /** The index of the first of these jobs in the group. */
   first: count,

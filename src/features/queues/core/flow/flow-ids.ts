@@ -18,6 +18,12 @@ export interface Ticket {
 
 const ticketName = 'sluice-flow'
 
+/** It starts with the time, so that recent rows are adjacent in the index. Random keys would have it rewrite all its files. */
+export function newGroupId(wallMs: number, uuid: string): string {
+  const seconds = Math.floor(Math.max(0, wallMs) / 1000).toString(36)
+  return seconds.padStart(7, '0').slice(-7) + uuid.slice(0, 15)
+}
+
 export function isGroupId(group: string): boolean {
   return /^[\w-]{22}$/.test(group)
 }

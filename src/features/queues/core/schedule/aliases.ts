@@ -7,29 +7,15 @@
  */
 import { lenientTextOf } from '../../../../base/bytes.ts'
 import { offset, type Offset } from '../../../../base/id.ts'
+import { aliasNameOf } from './alias-names.ts'
 import { type Entry, type Receipt, scopeOf } from './entry.ts'
 import { deduplicationKey } from './records.ts'
 import { type Round, type StoredEntry } from './round.ts'
-
-/** Aliases share their names with deduplication IDs, and an application may use a job's ID as one. */
-const prefix = 'sluice-job-id:'
 
 /** The job of an alias: an offset in the alias's target partition, or an entry of `__scheduled`. */
 interface AliasTarget {
   readonly scheduledPartition: number | undefined
   readonly offset: Offset
-}
-
-export function aliasNameOf(jobId: string): string {
-  return prefix + jobId
-}
-
-export function aliasIdOf(name: string | undefined): string | undefined {
-  return isAliasName(name) ? name?.slice(prefix.length) : undefined
-}
-
-export function isAliasName(name: string | undefined): boolean {
-  return name?.startsWith(prefix) === true
 }
 
 /** The value of an alias is the job's offset or its `scheduleId`. Returns undefined for any other. */

@@ -3,7 +3,7 @@
  * that is renewed until the job has finished.
  */
 import { type Offset } from '../../../../base/id.ts'
-import { isAliasName } from './aliases.ts'
+import { isAliasName } from './alias-names.ts'
 import { type Entry, type Receipt, type Target } from './entry.ts'
 import { laterReplacement, topicRetentionMsOf } from './receipts.ts'
 import { type Round, type StoredEntry } from './round.ts'

@@ -19,7 +19,7 @@ import {
   withJobIdHeader,
 } from '../../../../protocol/core/record/job-id-header.ts'
 import { retryHeaderName } from '../../../../protocol/core/record/retry-headers.ts'
-import { aliasIdOf } from './aliases.ts'
+import { aliasIdOf } from './alias-names.ts'
 import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './repeating/occurrence-headers.ts'
