@@ -46,17 +46,19 @@ export class AppendTimeTracker {
   }
 
   /** Must be called after each append at `from`. A follower passes the times that its leader sent with the records. */
-  appended(from: Offset, leaderTimes: readonly AppendTime[] = []): void {
+  appended(from: Offset, leaderTimes?: readonly AppendTime[]): void {
     const end = this.#log.endOffset()
     this.#times.truncateTo(from)
     this.#stored = undefined
-    if (leaderTimes.length > 0) this.#dateUpTo(from)
-    for (const { next, atMs } of leaderTimes) {
-      this.#times.add(next < end ? next : end, atMs)
-      if (next >= end) break
+    if (leaderTimes !== undefined && leaderTimes.length > 0) {
+      this.#dateUpTo(from)
+      for (const { next, atMs } of leaderTimes) {
+        this.#times.add(next < end ? next : end, atMs)
+        if (next >= end) break
+      }
     }
     this.#dateUpTo(end)
-    if (this.#times.entries().length >= this.#thinAtCount) this.#thin(this.#log.segments())
+    if (this.#times.size >= this.#thinAtCount) this.#thin(this.#log.segments())
   }
 
   /** Dates the records that have no time yet. */
@@ -111,7 +113,7 @@ export class AppendTimeTracker {
 
   #thin(segments: readonly SegmentView[]): void {
     this.#times = new AppendTimes(this.#times.thinned(segments, recentCount))
-    this.#thinAtCount = this.#times.entries().length + recentCount
+    this.#thinAtCount = this.#times.size + recentCount
   }
 
   #dateUpTo(next: Offset): void {

@@ -86,8 +86,8 @@ interface SessionState {
   readonly expiryTimer: DeadlineTimer
   /** Sends the deferred offsets, unless they travel with records first. */
   readonly watermarkTimer: DeadlineTimer
-  /** Set from when `watermarkTimer` fires until the offsets are sent. The follower may have had no fetch waiting. */
-  isWatermarkOverdue: boolean
+  /** Set while all deferred offsets must go with the next records: one is urgent, or the timer found no fetch waiting. */
+  isWatermarkDue: boolean
   /** The throttled partitions, and the timer that rechecks them. */
   readonly throttled: Set<HostedPartition>
   throttleTimer: WheelEntry | undefined
@@ -101,9 +101,9 @@ interface SessionState {
 /**
  * How long a high watermark update waits for records to travel with. Each update that travels alone costs as much as one
  * with records, so it waits much longer when nothing depends on it. An update is cheapest with its own partition's
- * next records, so it joins those of other partitions only in the last `shared` ms of the session's timer.
+ * next records, so it joins those of other partitions only in the last `shared` ms of its delay.
  */
-const watermarkDelayMs = { urgent: 10, relaxed: 200, shared: 100 } as const
+const watermarkDelayMs = { urgent: 10, relaxed: 200, shared: 40 } as const
 
 /** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
 const throttleRecheckMs = 1000
@@ -248,10 +248,10 @@ export class ReplicaFetchSessions {
         respondEmpty(state)
       }),
       watermarkTimer: new DeadlineTimer(wheel, () => {
-        state.isWatermarkOverdue = true
+        state.isWatermarkDue = true
         this.#tryComplete(state, true)
       }),
-      isWatermarkOverdue: false,
+      isWatermarkDue: false,
       seenAtMs: 0,
       sentBytes: 0,
       isReady: false,
@@ -296,10 +296,12 @@ export class ReplicaFetchSessions {
   }
 
   /** Sends a partition's offsets with later records, or alone after a delay. */
-  #defer({ session, watermarkTimer }: SessionState, hosted: HostedPartition, nowMs: number): void {
-    const position = session.defer(hosted)
+  #defer(state: SessionState, hosted: HostedPartition, nowMs: number): void {
+    const { session, watermarkTimer } = state
+    const position = session.defer(hosted, nowMs)
     if (position === undefined) return
     const isUrgent = this.#deps.hasFollowerReads || isUrgentFor(hosted, position)
+    state.isWatermarkDue ||= isUrgent
     const atMs = nowMs + (isUrgent ? watermarkDelayMs.urgent : watermarkDelayMs.relaxed)
     if (atMs < watermarkTimer.deadlineAtMs) watermarkTimer.set(atMs)
   }
@@ -335,10 +337,9 @@ export class ReplicaFetchSessions {
     state.delayed = undefined
     state.expiryTimer.set(Infinity)
     for (const [key, round] of pending) state.pendingRounds.set(key, round)
-    if (!session.hasDeferred()) {
-      state.watermarkTimer.set(Infinity)
-      state.isWatermarkOverdue = false
-    }
+    const sinceMs = session.deferredSinceMs()
+    if (sinceMs === Infinity) state.isWatermarkDue = false
+    if (!state.isWatermarkDue) state.watermarkTimer.set(sinceMs + watermarkDelayMs.relaxed)
     if (reading === undefined)
       delayed.response.respond({ ok: true, value: { partitions: updates } })
     else this.#respondAfterRead(delayed, updates, reading)
@@ -382,17 +383,18 @@ export class ReplicaFetchSessions {
         return { updates, reading: update, isDue: true, pendingRounds: pending }
       updates.push(update)
       if (round === undefined && hasOnlyOffsets(update)) continue
+      if (!isDue) this.#markNearlyDue(state)
       isDue = true
-      if (this.#isWatermarkNearlyDue(state)) state.session.markDeferred()
       for (const slice of update.records) state.sentBytes += slice.length
     }
     return { updates, isDue, pendingRounds: pending }
   }
 
-  #isWatermarkNearlyDue({ session, watermarkTimer, isWatermarkOverdue }: SessionState): boolean {
-    if (!session.hasDeferred()) return false
-    const leftMs = watermarkTimer.deadlineAtMs - this.#deps.clock.nowMs()
-    return isWatermarkOverdue || leftMs <= watermarkDelayMs.shared
+  /** Adds the deferred offsets that would soon need a response of their own to one that is sent anyway. */
+  #markNearlyDue({ session, isWatermarkDue }: SessionState): void {
+    if (session.deferredSinceMs() === Infinity) return
+    const { relaxed, shared } = watermarkDelayMs
+    session.markDeferred(isWatermarkDue ? Infinity : this.#deps.clock.nowMs() - relaxed + shared)
   }
 
   /** Postpones a throttled partition. Returns true if it did. */

@@ -20,48 +20,64 @@ interface OffsetSpan {
 export const appendTimeResolutionMs = 1000
 
 export class AppendTimes {
-  /** In offset order. */
-  #entries: AppendTime[]
+  /** In offset order. Read them through `entries`, because the last one may be out of date. */
+  #entries: AppendTime[] = []
+  /** The last entry, which almost every append extends. Replacing it each time would leave garbage that lives long. */
+  #lastFrom = 0
+  #end = offset(0)
+  #lastAtMs = NaN
 
   constructor(entries: readonly AppendTime[] = []) {
-    this.#entries = [...entries]
+    this.#replace([...entries])
+  }
+
+  get size(): number {
+    return this.#entries.length
   }
 
   entries(): readonly AppendTime[] {
+    const last = this.#entries.at(-1)
+    if (last !== undefined && last.next !== this.#end)
+      this.#entries[this.#entries.length - 1] = { next: this.#end, atMs: this.#lastAtMs }
     return this.#entries
   }
 
   /** Records at or above this offset have no time yet. */
   end(): number {
-    return this.#entries.at(-1)?.next ?? 0
+    return this.#end
   }
 
   /** Dates the records from `end()` up to `next`. */
   add(next: Offset, atMs: number): void {
-    const last = this.#entries.at(-1)
-    if (next <= (last?.next ?? 0)) return
-    if (last === undefined || intervalOf(last.atMs) !== intervalOf(atMs))
+    if (next <= this.#end) return
+    if (intervalOf(this.#lastAtMs) === intervalOf(atMs)) {
+      this.#lastAtMs = Math.max(atMs, this.#lastAtMs)
+    } else {
+      this.entries()
       this.#entries.push({ next, atMs })
-    else this.#entries[this.#entries.length - 1] = { next, atMs: Math.max(atMs, last.atMs) }
+      this.#lastFrom = this.#end
+      this.#lastAtMs = atMs
+    }
+    this.#end = next
   }
 
   /** Forgets the records at or above `end`. */
   truncateTo(end: Offset): void {
     if (this.end() <= end) return
     const index = this.#indexReaching(end)
-    this.#entries = this.#entries
-      .slice(0, index + 1)
-      .map((entry) => (entry.next > end ? { next: end, atMs: entry.atMs } : entry))
+    const kept = this.entries().slice(0, index + 1)
+    this.#replace(kept.map((entry) => (entry.next > end ? { next: end, atMs: entry.atMs } : entry)))
   }
 
   /** A time by which the records below `next` were appended. Infinity if it is unknown. */
   appendedByMs(next: number): number {
-    return this.#entries[this.#indexReaching(next)]?.atMs ?? Infinity
+    if (next > this.#lastFrom && next <= this.#end) return this.#lastAtMs
+    return this.entries()[this.#indexReaching(next)]?.atMs ?? Infinity
   }
 
   /** The entries of the records from `base` up to `next`, of which the last ends at `next` at the latest. */
   slice({ base, next }: OffsetSpan): readonly AppendTime[] {
-    return this.#entries
+    return this.entries()
       .slice(this.#indexReaching(base + 1), this.#indexReaching(next) + 1)
       .map((entry) => (entry.next > next ? { next, atMs: entry.atMs } : entry))
   }
@@ -73,17 +89,25 @@ export class AppendTimes {
       needed.add(this.#indexReaching(base + 1)).add(this.#indexReaching(next))
     const recentFrom = this.#entries.length - recentCount
     const start = segments[0]?.base ?? Infinity
-    return this.#entries.filter(
+    return this.entries().filter(
       ({ next }, index) => next > start && (index >= recentFrom || needed.has(index)),
     )
   }
 
+  #replace(entries: AppendTime[]): void {
+    this.#entries = entries
+    this.#lastFrom = entries.at(-2)?.next ?? 0
+    this.#end = entries.at(-1)?.next ?? offset(0)
+    this.#lastAtMs = entries.at(-1)?.atMs ?? NaN
+  }
+
   /** The index of the first entry that ends at or above `next`. */
   #indexReaching(next: number): number {
-    let [low, high] = [0, this.#entries.length]
+    const entries = this.entries()
+    let [low, high] = [0, entries.length]
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((this.#entries[middle]?.next ?? 0) < next) low = middle + 1
+      if ((entries[middle]?.next ?? 0) < next) low = middle + 1
       else high = middle
     }
     return low

@@ -7,7 +7,8 @@
  *   never wait for each other. Positions that do not fit into one request go into the next.
  * - A partition remains a candidate until the leader has checked it for updates. Candidates are served in FIFO order,
  *   so a busy partition cannot starve the others by filling every response.
- * - A partition that has only newer offsets is deferred until it has records or the leader calls `markDeferred`.
+ * - A partition that has only newer offsets is deferred until it has records or the leader calls `markDeferred`. The
+ *   deferred partitions are in the order in which they began to wait.
  */
 import {
   type BrokerEpoch,
@@ -130,6 +131,7 @@ export class FollowerSession {
 /** A partition in the leader's side of a session. */
 class SessionEntry {
   position: ReplicaPosition
+  deferredAtMs = 0
   readonly asCandidate: QueueLink<SessionEntry> = new QueueLink(this)
   readonly asDeferred: QueueLink<SessionEntry> = new QueueLink(this)
 
@@ -210,20 +212,26 @@ export class LeaderSession {
   }
 
   /** Notes that the follower lacks a partition's newest offsets. Returns its position, if it is in this session. */
-  defer(id: PartitionId): ReplicaPosition | undefined {
+  defer(id: PartitionId, nowMs: number): ReplicaPosition | undefined {
     const entry = this.#entries.get(id)
-    if (entry !== undefined) this.#deferred.add(entry.asDeferred)
-    return entry?.position
+    if (entry === undefined) return undefined
+    if (!entry.asDeferred.isQueued) entry.deferredAtMs = nowMs
+    this.#deferred.add(entry.asDeferred)
+    return entry.position
   }
 
-  hasDeferred(): boolean {
-    return this.#deferred.first !== undefined
+  /** When the longest wait of a deferred partition began. `Infinity` if there is none. */
+  deferredSinceMs(): number {
+    return this.#deferred.first?.deferredAtMs ?? Infinity
   }
 
-  /** Makes the deferred partitions candidates. */
-  markDeferred(): void {
-    for (let entry = this.#deferred.shift(); entry !== undefined; entry = this.#deferred.shift())
+  /** Makes candidates of the partitions that were deferred at or before `untilMs`. */
+  markDeferred(untilMs = Infinity): void {
+    for (let entry; (entry = this.#deferred.first) !== undefined;) {
+      if (entry.deferredAtMs > untilMs) return
+      this.#deferred.delete(entry.asDeferred)
       this.#candidates.add(entry.asCandidate)
+    }
   }
 
   /** The position of the partition that may have updates and has waited the longest. It stays until `unmark`. */

@@ -22,7 +22,7 @@ test.each([10, 50, 100, 195, 200, 2000])(
   },
 )
 
-test('a high watermark joins the records of another partition only in the second half of its delay', async () => {
+test('a high watermark joins the records of another partition only near the end of its delay', async () => {
   await withBrokers(2, async (fixture) => {
     const quiet = await fixture.topic('quiet', [1, 2])
     const busy = await fixture.topic('busy', [1, 2])
@@ -34,8 +34,28 @@ test('a high watermark joins the records of another partition only in the second
     await fixture.produce(1, quiet)
     const committedAtMs = fixture.nowMs()
     while (watermark() === 1) await fixture.produce(1, busy)
-    expect(fixture.nowMs() - committedAtMs).toBeGreaterThan(90)
-    expect(fixture.nowMs() - committedAtMs).toBeLessThan(180)
+    expect(fixture.nowMs() - committedAtMs).toBeGreaterThan(150)
+    expect(fixture.nowMs() - committedAtMs).toBeLessThan(195)
+  })
+})
+
+test('a high watermark waits for its own records even if that of another partition is due', async () => {
+  await withBrokers(2, async (fixture) => {
+    const [early, late, busy] = [
+      await fixture.topic('early', [1, 2]),
+      await fixture.topic('late', [1, 2]),
+      await fixture.topic('busy', [1, 2]),
+    ]
+    const watermarkOf = (topic: string): unknown => fixture.replica(2, topic)?.state.highWatermark()
+    for (const topic of [early, late, busy]) await fixture.produce(1, topic)
+    await fixture.sleep(1000)
+    await fixture.produce(1, early)
+    await fixture.sleep(80)
+    await fixture.produce(1, late)
+    while (watermarkOf('early') === 1) await fixture.produce(1, busy)
+    expect(watermarkOf('late')).toBe(1)
+    await fixture.sleep(150)
+    expect(watermarkOf('late')).toBe(2)
   })
 })
 
