@@ -438,6 +438,8 @@ export const failures: {
             throw new RetryAfterError(hourMs)
           })
           await brokers.until(() => hasFailed)
+          // The leader reads keys only while a worker fetches.
+          await brokers.sleep(500)
           await Promise.all([queue.close(), running])
         },
         repair: async ({ client }) =>

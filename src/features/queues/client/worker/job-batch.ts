@@ -164,11 +164,10 @@ class BatchCall<K, V> {
 
   constructor(members: readonly Member<K, V>[]) {
     this.#members = members
-    for (const { job } of members)
-      job.onAbort = () => {
-        if (members.every((one) => one.isSettled || one.job.isAborted()))
-          this.stopping.abort(job.signal.reason)
-      }
+    const onAbort = (reason: unknown): void => {
+      if (members.every((one) => one.isSettled || one.job.isAborted())) this.stopping.abort(reason)
+    }
+    for (const { job } of members) job.onAbort = onAbort
   }
 
   items(): readonly BatchItem<K, V>[] {

@@ -74,7 +74,7 @@ export class Job<K, V> {
   /** True once a warning has reported that the handler is stuck. */
   isReportedStuck = false
   /** Called after `abort`. Cheaper than a listener of `signal`. */
-  onAbort: (() => void) | undefined
+  onAbort: ((reason: SluiceError | undefined) => void) | undefined
   /** Restores the record from a backup that no handler sees. */
   readonly #restorer: RecordRestorer<K, V>
   /** Created lazily, because most handlers never read their signal. */
@@ -110,7 +110,7 @@ export class Job<K, V> {
     this.#isAborted = true
     this.#abortReason = reason
     this.#abort?.abort(reason)
-    this.onAbort?.()
+    this.onAbort?.(reason)
   }
 
   /** Returns the record as it was fetched, even if a handler has modified its bytes. */

@@ -75,6 +75,25 @@ test('after retry.waitMsMax each wait uses an attempt, so the job dies', async (
   expect(attempts).toEqual([1, 1, 1, 1, 2])
 })
 
+test('the children of a flow wait within the limits of their key, and their parent gets every result', async () => {
+  await using cluster = await startCluster(1, { settings })
+  const client = cluster.client({ logger })
+  const options = { results: true, retry: { attempts: 1 } }
+  const keyRateLimit = { max: 2, intervalMs: 1000 }
+  const parts = await client.jobs<number, number>('parts', { ...options, keyBy, keyRateLimit })
+  const sums = await client.jobs<string, number[]>('sums', options)
+  const startsMs: number[] = []
+  await using _parts = parts.work(({ value }) => {
+    if (startsMs.push(cluster.nowMs()) <= 6) throw wait(startsMs.length === 3 ? 61_000 : 200)
+    return value
+  })
+  await using _sums = sums.work(async ({ children }) => Array.fromAsync(children.results(parts)))
+  const sum = await sums.add('all', { children: [1, 2, 3].map((value) => parts.job(value)) })
+  expect(await sum.result({ timeoutMs: 120_000 })).toEqual([1, 2, 3])
+  expect(startsMs).toHaveLength(9)
+  expect(startsMs.slice(2).every((atMs, at) => atMs - (startsMs[at] ?? 0) >= 1000)).toBe(true)
+})
+
 test('a consumer repeats the same attempt after the wait', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client({ logger })
