@@ -25,7 +25,7 @@ import {
 } from './http2-frames.ts'
 
 /** The flow control of the connection or of one stream, in both directions. */
-export class Windows {
+class Windows {
   /** The peer's updates, less the bytes sent. The initial window is not included, because a setting can change it. */
   creditBytes = 0
   /** The bytes that were sent past the session, and that the peer has not returned to the window. */

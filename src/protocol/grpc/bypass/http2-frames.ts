@@ -4,8 +4,8 @@ import { setInt32, uint32At } from '../../../base/big-endian.ts'
 /** A client's first bytes, `PRI * HTTP/2.0…`. A SETTINGS frame follows them. */
 export const prefaceBytes = 24
 export const headerBytes = 9
-export const settingBytes = 6
-export const windowUpdateBytes = headerBytes + 4
+const settingBytes = 6
+const windowUpdateBytes = headerBytes + 4
 
 /** A peer accepts frames of the `initial` size until its settings say otherwise. */
 export const payloadBytesMax = { initial: 16_384, largest: 2 ** 24 - 1 } as const
