@@ -28,7 +28,7 @@ export function shortLivedBytesOf<T>(
 /** Like `utf8`, with the lifetime of `shortLivedBytesOf`. */
 export function shortLivedUtf8(text: string): Uint8Array {
   if (text.length > sharedLengthMax) return utf8(text)
-  if (usedBytes + text.length * unitBytesMax > slabBytes) {
+  if (usedBytes + text.length * unitBytesMax >= slabBytes) {
     slab = new ArrayBuffer(slabBytes)
     usedBytes = 0
   }
