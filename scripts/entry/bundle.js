@@ -12,7 +12,7 @@ const programs = [
   'app/server/main',
   'features/schemas/host/checker-program',
   'features/tables/host/encoder-program',
-  'app/web/search-thread',
+  'app/web/record-thread',
 ]
 
 export async function bundle() {

@@ -65,13 +65,17 @@ export function formatJson(json: Json | undefined): string {
 /** Most strings have no quote, backslash, control character or surrogate, and a call of `JSON` costs more than this test. */
 const needsEscape = /[^ !#-[\]-\uD7FF\uE000-\uFFFF]/
 const [quote, backslash, blank, byteOrderMark] = [0x22, 0x5c, 0x20, 0xfeff]
+const [comma, colon, openList, closeList, openObject, closeObject] = [
+  0x2c, 0x3a, 0x5b, 0x5d, 0x7b, 0x7d,
+]
+/** What `#peek` returns at the end of the text. */
+const noCode = -1
 const space = /[ \t\r\n\uFEFF]*/y
-const literal = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
-const keywords = new Map([
-  ['true', true],
-  ['false', false],
-  ['null', null],
-])
+const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
+/** A loop is faster for the first characters of a string, and `plainRun` for the rest. */
+const loopLengthMax = 24
+const plainRun = /[ !#-[\]-\uFFFF]*/y
+const keywords = [true, false, null].map((value) => ({ word: String(value), value }))
 
 class JsonParser {
   readonly #text: string
@@ -85,7 +89,7 @@ class JsonParser {
 
   parse(): Json {
     const json = this.#value(0)
-    if (this.#peek() !== undefined) throw this.#expected('the end of the input')
+    if (this.#peek() !== noCode) throw this.#expected('the end of the input')
     return json
   }
 
@@ -94,38 +98,44 @@ class JsonParser {
       throw new SchemaError(`the JSON is nested more than ${depthMax} levels deep`)
     this.#budget?.spend()
     const first = this.#peek()
-    if (first === '"') return this.#string()
-    if (first === '[') return this.#list(depth + 1)
-    if (first === '{') return this.#object(depth + 1)
-    literal.lastIndex = this.#at
-    const word = literal.exec(this.#text)?.[0]
-    if (word === undefined) throw this.#expected('a value')
-    this.#at += word.length
-    const known = keywords.get(word)
-    return known === undefined ? new JsonNumber(word) : known
+    if (first === quote) return this.#string()
+    if (first === openList) return this.#list(depth + 1)
+    if (first === openObject) return this.#object(depth + 1)
+    const start = this.#at
+    number.lastIndex = start
+    if (number.test(this.#text)) {
+      this.#at = number.lastIndex
+      return new JsonNumber(this.#text.slice(start, this.#at))
+    }
+    for (const { word, value } of keywords) {
+      if (!this.#text.startsWith(word, start)) continue
+      this.#at += word.length
+      return value
+    }
+    throw this.#expected('a value')
   }
 
   #object(depth: number): JsonObject {
     const object = new Map<string, Json>()
     this.#at += 1
-    if (this.#accept('}')) return object
+    if (this.#accept(closeObject)) return object
     do {
-      if (this.#peek() !== '"') throw this.#expected('a key in double quotes')
+      if (this.#peek() !== quote) throw this.#expected('a key in double quotes')
       const key = this.#string()
-      if (!this.#accept(':')) throw this.#expected('a colon')
+      if (!this.#accept(colon)) throw this.#expected('a colon')
       object.set(key, this.#value(depth))
-    } while (this.#accept(','))
-    if (!this.#accept('}')) throw this.#expected('a comma or }')
+    } while (this.#accept(comma))
+    if (!this.#accept(closeObject)) throw this.#expected('a comma or }')
     return object
   }
 
   #list(depth: number): Json[] {
     const items: Json[] = []
     this.#at += 1
-    if (this.#accept(']')) return items
+    if (this.#accept(closeList)) return items
     do items.push(this.#value(depth))
-    while (this.#accept(','))
-    if (!this.#accept(']')) throw this.#expected('a comma or ]')
+    while (this.#accept(comma))
+    if (!this.#accept(closeList)) throw this.#expected('a comma or ]')
     return items
   }
 
@@ -134,12 +144,20 @@ class JsonParser {
     const start = this.#at + 1
     let end = start
     let code = text.charCodeAt(end)
-    while (code >= blank && code !== quote && code !== backslash) code = text.charCodeAt(++end)
+    while (code >= blank && code !== quote && code !== backslash) {
+      if (++end - start === loopLengthMax) {
+        plainRun.lastIndex = end
+        plainRun.test(text)
+        end = plainRun.lastIndex
+      }
+      code = text.charCodeAt(end)
+    }
     if (code === quote) {
       this.#at = end + 1
       return text.slice(start, end)
     }
-    while (end < text.length && text[end] !== '"') end += text[end] === '\\' ? 2 : 1
+    while (end < text.length && text.charCodeAt(end) !== quote)
+      end += text.charCodeAt(end) === backslash ? 2 : 1
     try {
       const value = String(JSON.parse(text.slice(this.#at, end + 1)))
       this.#at = end + 1
@@ -149,19 +167,22 @@ class JsonParser {
     }
   }
 
-  #accept(character: string): boolean {
-    if (this.#peek() !== character) return false
+  #accept(code: number): boolean {
+    if (this.#peek() !== code) return false
     this.#at += 1
     return true
   }
 
-  #peek(): string | undefined {
-    const code = this.#text.charCodeAt(this.#at)
-    if (code > blank && code !== byteOrderMark) return this.#text[this.#at]
+  /** Skips white space, and returns the code of the next character. */
+  #peek(): number {
+    const text = this.#text
+    if (this.#at >= text.length) return noCode
+    const code = text.charCodeAt(this.#at)
+    if (code > blank && code !== byteOrderMark) return code
     space.lastIndex = this.#at
-    space.test(this.#text)
+    space.test(text)
     this.#at = space.lastIndex
-    return this.#text[this.#at]
+    return this.#at < text.length ? text.charCodeAt(this.#at) : noCode
   }
 
   #expected(what: string): SchemaError {

@@ -39,12 +39,17 @@ export class StepBudget {
 
   /** Runs `step` one recursion level deeper. */
   descend<T>(step: () => T): T {
+    return this.descendInto(step, undefined, undefined)
+  }
+
+  /** Like `descend`, without a closure for the arguments. */
+  descendInto<A, B, T>(step: (first: A, second: B) => T, first: A, second: B): T {
     this.spend()
     if (this.#depth >= walkDepthMax)
       throw new SchemaError(`its types are nested more than ${walkDepthMax} levels deep`)
     this.#depth += 1
     try {
-      return step()
+      return step(first, second)
     } finally {
       this.#depth -= 1
     }

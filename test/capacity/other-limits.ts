@@ -150,7 +150,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'features/schemas/admin/readable-records.ts#missCountMax',
     'app/web/api/cluster.ts#eventCountMax',
     'app/web/api/cluster.ts#timelineCountMax',
-    'app/web/api/produce.ts#schemaCountMax',
+    'app/web/records/new-records.ts#schemaCountMax',
     'app/web/partition-offsets.ts#partitionCountMax',
     'app/web/records/partition-search.ts#windowFetchCountMax',
     'app/web/records/record-matcher.ts#missCountMax',

@@ -11,6 +11,7 @@ import {
   type RowInputOptions,
 } from '../../src/app/cli/records/rows/row-options.ts'
 import { CommandError } from '../../src/app/operations/failure.ts'
+import { printedBytes } from '../unit/app/cli/printed.ts'
 
 const runs = { seed: Number(process.env['SEED'] ?? 1), numRuns: Number(process.env['RUNS'] ?? 500) }
 
@@ -57,8 +58,10 @@ function exported(rows: readonly Row[], format: string, options: CsvOptions = {}
     key: undefined,
     headers: [],
   }
-  const lines = rows.map((row) => print({ ...record, value: Buffer.from(JSON.stringify(row)) }))
-  return Buffer.concat(lines.flatMap((line = Buffer.of()) => [line, Buffer.from('\n')]))
+  const lines = rows.map((row) =>
+    printedBytes(print, { ...record, value: Buffer.from(JSON.stringify(row)) }),
+  )
+  return Buffer.concat(lines.flatMap((line) => [line, Buffer.from('\n')]))
 }
 
 async function imported(

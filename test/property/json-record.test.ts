@@ -2,18 +2,38 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../src/base/bytes.ts'
-import { jsonOf, type PrintableRecord, recordOfJson } from '../../src/app/operations/json-record.ts'
+import { outputPrinter } from '../../src/app/cli/records/record-format.ts'
+import { type PrintableRecord, recordOfJson } from '../../src/app/operations/json-record.ts'
+import { printedBytes } from '../unit/app/cli/printed.ts'
+
+const lineOf = (record: PrintableRecord): Buffer => printedBytes(outputPrinter('json'), record)
+const jsonOf = (record: PrintableRecord): unknown => JSON.parse(lineOf(record).toString())
 
 const text = fc.oneof(
   fc.string({ unit: 'binary' }),
-  fc.constantFrom('\uFEFFk', '__proto__', '10', '2', '', 'constructor', '\r\n', '"\\'),
+  fc.constantFrom(
+    '\uFEFFk',
+    '__proto__',
+    '10',
+    '2',
+    '',
+    'constructor',
+    'trace-id',
+    'a',
+    '\r\n',
+    '"\\',
+  ),
 )
-const bytes = fc.option(fc.oneof(fc.uint8Array(), text.map(utf8)), { nil: undefined })
+/** Long keys and values are escaped by other code than short ones. */
+const long = fc
+  .tuple(text, fc.uint8Array({ maxLength: 1 }))
+  .map(([part, end]) => Buffer.concat([utf8(`${part}\0é`.repeat(150)), end]))
+const bytes = fc.option(fc.oneof(fc.uint8Array(), text.map(utf8), long), { nil: undefined })
 const record: fc.Arbitrary<PrintableRecord> = fc.record({
   topic: fc.constant('orders'),
   partition: fc.nat(),
-  offset: fc.nat(),
-  timestampMs: fc.nat(),
+  offset: fc.maxSafeNat(),
+  timestampMs: fc.maxSafeNat(),
   key: bytes,
   value: bytes,
   headers: fc.array(fc.record({ name: text, value: bytes }), { maxLength: 6 }),
@@ -32,7 +52,8 @@ function contentOf({ key, value, headers, ...rest }: PrintableRecord): object {
 test('arbitrary bytes in the key, value, header names and header values survive the round trip', async () => {
   await fc.assert(
     fc.property(record, (given) => {
-      const line = utf8(JSON.stringify(jsonOf(given)))
+      const line = lineOf(given)
+      expect(line.toString()).toBe(JSON.stringify(jsonOf(given)))
       const read = { ...given, key: undefined, ...recordOfJson(line) } as PrintableRecord
       expect(contentOf(read)).toEqual(contentOf(given))
     }),

@@ -5,10 +5,12 @@
  * Valid UTF-8 is a string, and other bytes are `{ "base64": … }`. `headers` is an object keyed by name, in which a
  * repeated name has an array of values. `headerOrder` is present only if the object alone would lose the order.
  */
-import { utf8 } from '../../base/bytes.ts'
 import { nearestWord } from '../../base/nearest.ts'
+import { shortLivedUtf8 } from '../../base/short-lived-bytes.ts'
+import { type Writable } from '../../base/writable.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type ProducerRecord } from '../../client/records.ts'
+import { type OutputBuffer } from './output-buffer.ts'
 
 /** A consumed record. */
 export interface PrintableRecord {
@@ -49,18 +51,65 @@ const fields = [
   ...['keyRawDecimals', 'valueRawDecimals'],
 ]
 
-/** Converts a record to a value for `JSON.stringify`. */
-export function jsonOf(record: PrintableRecord): object {
-  const { topic, partition, offset, timestampMs, key, value, headers } = record
-  return {
-    topic,
-    partition,
-    offset,
-    timestampMs,
-    key: jsonBytes(key),
-    value: jsonBytes(value),
-    ...jsonHeaders(headers),
+/** JSON text that takes the place of a key or value, possibly followed by further members. */
+export type ReplacedFields = Readonly<Partial<Record<'key' | 'value', string | undefined>>>
+
+/** The text up to the offset of the latest record. Consecutive records mostly have the same. */
+let latest = { topic: '', partition: -1, start: Buffer.alloc(0) }
+
+/** Writes a record as a JSON object, but without its closing brace, so that the caller can add members. */
+export function writeRecordMembers(
+  output: OutputBuffer,
+  record: PrintableRecord,
+  replaced?: ReplacedFields,
+): void {
+  const { topic, partition, headers } = record
+  if (topic !== latest.topic || partition !== latest.partition) {
+    const start = `{"topic":${JSON.stringify(topic)},"partition":${partition},"offset":`
+    latest = { topic, partition, start: Buffer.from(start) }
   }
+  output.bytes(latest.start)
+  output.integer(record.offset)
+  output.text(',"timestampMs":')
+  output.integer(record.timestampMs)
+  output.text(',"key":')
+  if (replaced?.key === undefined) writeJsonBytes(output, record.key)
+  else output.text(replaced.key)
+  output.text(',"value":')
+  if (replaced?.value === undefined) writeJsonBytes(output, record.value)
+  else output.text(replaced.value)
+  writeHeaders(output, headers)
+}
+
+function writeJsonBytes(output: OutputBuffer, bytes: Uint8Array | undefined): void {
+  if (bytes === undefined) output.text('null')
+  else if (!output.jsonString(bytes)) output.text(`{"base64":"${bytes.toBase64()}"}`)
+}
+
+function writeHeaders(output: OutputBuffer, headers: readonly Header[]): void {
+  if (headers.length > 0 && !hasPlainNames(headers)) {
+    output.text(`,${JSON.stringify(jsonHeaders(headers)).slice(1, -1)}`)
+    return
+  }
+  output.text(',"headers":{')
+  let separator = '"'
+  for (const { name, value } of headers) {
+    output.text(separator)
+    output.text(name)
+    output.text('":')
+    writeJsonBytes(output, value)
+    separator = ',"'
+  }
+  output.text('}')
+}
+
+/** Whether a few names need no escapes, and an object keeps their order: none is repeated or numeric. */
+function hasPlainNames(headers: readonly Header[]): boolean {
+  if (headers.length > 16) return false
+  return headers.every(
+    ({ name }, index) =>
+      /^[a-z_][\w.:-]*$/i.test(name) && headers.findIndex((one) => one.name === name) === index,
+  )
 }
 
 export function jsonHeaders(headers: readonly Header[]): {
@@ -86,7 +135,7 @@ export function jsonHeaders(headers: readonly Header[]): {
  * Parses a line into a record, or throws `INVALID_RECORD`. `topic` and `offset` describe where the record was read, and
  * are ignored.
  */
-export function recordOfJson(line: Uint8Array, encoded: EncodedFields = {}): RecordToSend {
+export function recordOfJson(line: Uint8Array, encoded?: EncodedFields): RecordToSend {
   const json = parse(line)
   const unknownField = Object.keys(json).find((name) => !fields.includes(name))
   if (unknownField !== undefined) {
@@ -96,17 +145,26 @@ export function recordOfJson(line: Uint8Array, encoded: EncodedFields = {}): Rec
       `unknown record field ${JSON.stringify(unknownField)}${hint} (--format jsonl takes each line as a value)`,
     )
   }
+  return recordOfFields(json, encoded)
+}
+
+/** Like `recordOfJson`, for a parsed object whose unknown fields are ignored. */
+export function recordOfFields(
+  json: Readonly<Record<string, unknown>>,
+  encoded?: EncodedFields,
+): RecordToSend {
   if (!('value' in json)) throw invalid('the record has no value: use null for a tombstone')
   const { partition, timestampMs } = json
   const time = optionalInteger(timestampMs, 'timestampMs')
   const partitionIndex = optionalInteger(partition, 'partition')
-  return {
-    key: encoded.key ?? bytesOf(json['key'] ?? null, 'key'),
-    value: encoded.value ?? bytesOf(json['value'], 'value'),
+  const record: Writable<RecordToSend> = {
+    key: encoded?.key ?? bytesOf(json['key'] ?? null, 'key'),
+    value: encoded?.value ?? bytesOf(json['value'], 'value'),
     headers: headersOf(json['headers'] ?? {}, json['headerOrder']),
-    ...(time !== undefined && time >= 0 && { timestampMs: time }), // -1 means no timestamp
-    ...(partitionIndex !== undefined && { partition: partitionIndex }),
   }
+  if (time !== undefined && time >= 0) record.timestampMs = time // -1 means no timestamp
+  if (partitionIndex !== undefined) record.partition = partitionIndex
+  return record
 }
 
 function parse(line: Uint8Array): Readonly<Record<string, unknown>> {
@@ -137,26 +195,28 @@ export function whyNotJson(text: string, cause: unknown): string {
 
 function headersOf(json: unknown, order: unknown): readonly Header[] {
   if (!isObject(json)) throw invalid('headers is not an object such as {"trace":"x1"}')
-  const byName = new Map(
-    Object.entries(json).map(([name, value]) => [
-      name,
-      (Array.isArray(value) ? value : [value]).map((one) => bytesOf(one, `header ${name}`)),
-    ]),
-  )
-  const names: readonly unknown[] = Array.isArray(order)
-    ? order
-    : Array.from(byName, ([name, values]) => values.map(() => name)).flat()
+  if (!Array.isArray(order)) {
+    const listed: Header[] = []
+    for (const name in json) {
+      const given = json[name]
+      checkWellFormed(name, 'the name of a header')
+      for (const one of Array.isArray(given) ? given : [given])
+        listed.push({ name, value: bytesOf(one, `header ${name}`) })
+    }
+    return listed
+  }
+  const byName = Map.groupBy(headersOf(json, undefined), ({ name }) => name)
+  const names: readonly unknown[] = order
   const taken = new Map<unknown, number>()
   const headers = names.map((name) => {
     const index = taken.get(name) ?? 0
     taken.set(name, index + 1)
-    const values = typeof name === 'string' ? byName.get(name) : undefined
-    if (typeof name !== 'string' || values === undefined || index >= values.length)
+    const header = typeof name === 'string' ? byName.get(name)?.[index] : undefined
+    if (header === undefined)
       throw invalid(
         `headerOrder lists ${JSON.stringify(name)} more often than it occurs in headers`,
       )
-    utf8Of(name, 'the name of a header')
-    return { name, value: values[index] }
+    return header
   })
   const count = [...byName.values()].reduce((sum, values) => sum + values.length, 0)
   if (headers.length < count) throw invalid('headerOrder omits some of the headers')
@@ -165,7 +225,7 @@ function headersOf(json: unknown, order: unknown): readonly Header[] {
 
 function bytesOf(json: unknown, what: string): Uint8Array | undefined {
   if (json === null) return undefined
-  if (typeof json === 'string') return utf8Of(json, what)
+  if (typeof json === 'string') return shortLivedUtf8(checkWellFormed(json, what))
   if (isObject(json) && typeof json['base64'] === 'string' && Object.keys(json).length === 1) {
     const bytes = Buffer.from(json['base64'], 'base64')
     const isExact = bytes.toString('base64') === json['base64']
@@ -178,8 +238,8 @@ function bytesOf(json: unknown, what: string): Uint8Array | undefined {
 }
 
 /** Rejects lone surrogates, which UTF-8 would silently replace with another character. */
-function utf8Of(text: string, what: string): Uint8Array {
-  if (!/\p{Surrogate}/u.test(text)) return utf8(text)
+function checkWellFormed(text: string, what: string): string {
+  if (text.isWellFormed()) return text
   throw invalid(`${what} contains a lone surrogate`)
 }
 

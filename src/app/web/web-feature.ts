@@ -8,7 +8,7 @@ import { type WebHooks } from './web-hooks.ts'
 
 /**
  * `Name` stands for the endpoints that the feature declares. Every broker loads the list for its status poll, and so does
- * the search thread. A feature therefore imports anything large on first use.
+ * the record threads. A feature therefore imports anything large on first use.
  */
 export interface WebFeature<Name extends EndpointName = never> {
   readonly loadHandlers: () => Promise<Pick<Handlers, Name>>

@@ -8,7 +8,7 @@ import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
 import { type ApiName, type Apis } from '../../protocol/core/api/apis.ts'
 import { type DescribedGroup } from '../../protocol/core/api/consumer-groups.ts'
 import { type Outcome } from '../../protocol/core/api/error-code.ts'
-import { type GroupView, type RecordView } from '../../protocol/http/core/views.ts'
+import { type GroupView } from '../../protocol/http/core/views.ts'
 import { type ThreadCodecs, type ThreadSchemas } from './records/thread-codecs.ts'
 import { type ClusterStatus } from './status/cluster-status.ts'
 import { type FetchedOffset } from './status/group-progress.ts'
@@ -60,18 +60,13 @@ export interface StreamsHooks {
 
 /** Handles keys and values that start with a schema ID. Lookups have the permissions of the caller. */
 export interface SchemaHooks<Access> {
-  /** Creates a function that adds `readableKey` and `readableValue` to the records of one request. */
-  readonly decoderFor: (
-    access: Access,
-    options: { readonly logicalTypes?: boolean },
-  ) => Promise<(records: readonly RecordView[]) => Promise<readonly RecordView[]>>
   readonly hasSubject: (access: Access, subject: string) => Promise<boolean>
-  /** Returns a schema serialized for the search thread, and the length of its text and imports. */
+  /** Returns a schema serialized for a record thread, and the length of its text and imports. */
   readonly lookUp: (
     access: Access,
     id: number,
     timeoutMs?: number,
   ) => Promise<Outcome<{ readonly source: string; readonly textLength: number }>>
-  /** Called in the search thread, for each request. */
+  /** Called in a record thread, for each request. */
   readonly threadCodecs: (schemas: ThreadSchemas) => Promise<ThreadCodecs>
 }

@@ -10,6 +10,8 @@ import { recordIdOf } from '../../protocol/core/record/record-id.ts'
 export interface Delivery {
   readonly resolve: (result: SendResult) => void
   readonly reject: (error: SluiceError) => void
+  /** Called instead of `resolve`, for a caller that needs no result. */
+  readonly acknowledged?: () => void
   /** Called once `__scheduled` has a record whose outcome is still to come. */
   readonly stored?: () => void
   /** Set if all records of a `sendMany` share this delivery. With `failsFlush`, the producer reports their failure too. */
@@ -44,12 +46,17 @@ function resolveBatch(
 ): void {
   const { topicId = '', logAppendTimeMs } = response ?? {}
   for (let index = 0; index < tokens.length; index++) {
+    const token = tokens[index]
+    if (token?.acknowledged !== undefined) {
+      token.acknowledged()
+      continue
+    }
     // The base offset was validated when the response was decoded, and the sum stays below the next batch's base
     // offset.
     const offset = (baseOffset === undefined ? -1 : baseOffset + index) as SendResult['offset']
     const fields =
       logAppendTimeMs === undefined ? { partition, offset } : { partition, offset, logAppendTimeMs }
-    tokens[index]?.resolve(withJobId(fields, topicId))
+    token?.resolve(withJobId(fields, topicId))
   }
 }
 

@@ -205,6 +205,15 @@ export class Producer {
     return this.#handlerWrites()?.watch(traced) ?? traced
   }
 
+  /** @internal Like `send`, but reports the outcome to `delivery`, without a promise and without tracing. */
+  sendTo<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, delivery: Delivery): void {
+    try {
+      this.#accept(topic, record, delivery, undefined)
+    } catch (cause) {
+      delivery.reject(cause as SluiceError)
+    }
+  }
+
   async #limit(sent: Promise<SendResult>, options: CallOptions): Promise<SendResult> {
     const { clock } = this.#cluster.ports
     const deadline = deadlineOf(clock, options, this.#options.deliveryTimeoutMs)
@@ -526,7 +535,7 @@ export class Producer {
     this.#wait(producerTopic, {
       proceed,
       done: () => undefined,
-      fail: delivery.reject,
+      fail: delivery.reject.bind(delivery),
       bytes,
       progressAtMs,
     })

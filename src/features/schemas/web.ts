@@ -21,10 +21,6 @@ export const schemas: WebFeature<keyof typeof schemaEndpoints> = {
   ],
   hooks: {
     schemas: {
-      decoderFor: async (access, options) => {
-        const { schemaDecoderFor } = await import('./web/schema-decoder.ts')
-        return schemaDecoderFor(access, options)
-      },
       hasSubject: async (access, subject) => {
         const { liveVersions } = await import('./web/schemas.ts')
         return (await liveVersions(access, subject)).length > 0

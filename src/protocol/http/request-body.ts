@@ -4,6 +4,7 @@
  */
 import { type IncomingMessage } from 'node:http'
 import { type ItemBudget } from '../listener/item-budget.ts'
+import { type Schema, validate } from './core/json-schema.ts'
 import { HttpError } from './routes.ts'
 
 /** Maximum nesting of arrays and objects in a body. Schemas are embedded as strings and have their own limit. */
@@ -72,6 +73,14 @@ export function jsonOf(body: Uint8Array, itemCountMax: number): unknown {
     // The parser's message would repeat a part of the body, which may be a password.
     throw new HttpError(400, 'INVALID_JSON', 'The body is not JSON in UTF-8.')
   }
+}
+
+/** Returns a query or body that matches the schema. Throws `HttpError`. */
+export function validated<T>(schema: Schema<T>, value: unknown, what: string): T {
+  const problem = validate(schema, value, what)
+  if (problem === undefined) return value as T
+  const message = `The ${problem}. /api/v1/openapi.json describes this API.`
+  throw new HttpError(400, 'INVALID_ARGUMENT', message)
 }
 
 const [quote, backslash, comma, openArray, closeArray, openObject, closeObject] =

@@ -23,6 +23,8 @@ export interface WebRequest {
    * (400) for invalid JSON.
    */
   readonly json: () => unknown
+  /** The limit of `json` on array elements and object members, for a route that parses the body elsewhere. */
+  readonly itemCountMax: number
   readonly caller: WebCaller
   /** The credentials with which the request was admitted, in the form of an `Authorization` header. */
   readonly authorization: string
@@ -30,6 +32,15 @@ export interface WebRequest {
   readonly isRevoked?: (() => boolean) | undefined
   /** Aborted when the client disconnects or the port closes. */
   readonly signal: AbortSignal
+}
+
+/** JSON that is already UTF-8. As the `json` of a response or an event, it is sent unchanged. */
+export class EncodedJson {
+  readonly pieces: readonly Uint8Array[]
+
+  constructor(pieces: readonly Uint8Array[]) {
+    this.pieces = pieces
+  }
 }
 
 /** One server-sent event. */

@@ -26,6 +26,7 @@ import { peerOf, principalOf } from '../../host/tls/tls-acceptor.ts'
 import { headerOf, requestInfoOf } from './request-info.ts'
 import { jsonOf, withBody } from './request-body.ts'
 import {
+  EncodedJson,
   HttpError,
   type Route,
   type RouteFamily,
@@ -178,12 +179,14 @@ export class WebServer<Context> {
     ])
     const call = async (body: Uint8Array): Promise<WebResponse> => {
       abort.signal.throwIfAborted()
+      const itemCountMax = this.#options.bodyBudget.requestCountMax
       const webRequest: WebRequest = {
         params,
         query: new URLSearchParams(query),
         header: (name) => headerOf(request, name),
         body,
-        json: () => jsonOf(body, this.#options.bodyBudget.requestCountMax),
+        json: () => jsonOf(body, itemCountMax),
+        itemCountMax,
         caller: callerOf(request, principal),
         authorization: credentials.authorization,
         isRevoked,
@@ -369,11 +372,11 @@ async function writeBuffered(
   result: Exclude<WebResponse, { readonly events: unknown } | { readonly stream: unknown }>,
   contentType: string,
 ): Promise<void> {
-  const body = 'json' in result ? `${JSON.stringify(result.json ?? null)}\n` : result.bytes
+  const body = 'json' in result ? jsonBetween('', result.json, '\n') : result.bytes
   const isCompressed =
     body.length > uncompressedBytesMax &&
     /\bgzip\b/.test(response.req.headers['accept-encoding'] ?? '')
-  const bytes = isCompressed ? await promisify(gzip)(body, { level: 4 }) : body
+  const bytes = isCompressed ? await compressed(body, 'json' in result) : body
   response.writeHead(result.status ?? 200, {
     ...securityHeaders,
     'content-type': ('type' in result ? result.type : undefined) ?? contentType,
@@ -384,6 +387,19 @@ async function writeBuffered(
   })
   response.setTimeout(stallMsMax)
   response.end(bytes)
+}
+
+function jsonBetween(before: string, json: unknown, after: string): string | Buffer {
+  return json instanceof EncodedJson
+    ? Buffer.concat([Buffer.from(before), ...json.pieces, Buffer.from(after)])
+    : `${before}${JSON.stringify(json ?? null)}${after}`
+}
+
+/** JSON gets the fastest level, because compressing records costs more than reading them. */
+async function compressed(body: string | Uint8Array, isJson: boolean): Promise<Buffer> {
+  // Each chunk of output is a round trip to the thread pool.
+  const chunkSize = Math.max(uncompressedBytesMax, body.length >> 2)
+  return promisify(gzip)(body, { level: isJson ? 1 : 4, chunkSize })
 }
 
 /** Writes a body as fast as the caller reads it. A failure closes the connection, since the status has been sent. */
@@ -409,8 +425,8 @@ function beginEvents(
   const headers = { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }
   response.writeHead(200, { ...securityHeaders, ...headers }).flushHeaders()
   return async ({ event, json, id }) => {
-    const text = `event: ${event}\n${id === undefined ? '' : `id: ${id}\n`}data: ${JSON.stringify(json)}\n\n`
-    if (signal.aborted || response.write(text)) return
+    const fields = `event: ${event}\n${id === undefined ? '' : `id: ${id}\n`}data: `
+    if (signal.aborted || response.write(jsonBetween(fields, json, '\n\n'))) return
     const stallTimer = setTimeout(() => response.destroy(), stallMsMax)
     await once(response, 'drain', { signal }).catch(() => undefined)
     clearTimeout(stallTimer)

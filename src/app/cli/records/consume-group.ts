@@ -1,7 +1,5 @@
 /** `sluice consume --group`: prints the records of a topic as a member of a consumer group. */
-import { once } from 'node:events'
 import { type Isolation } from '../../../protocol/core/api/fetch.ts'
-import { type PrintableRecord } from '../../operations/json-record.ts'
 import { withClientInRack } from '../connect.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { warnIfTimestamp } from './offsets.ts'
@@ -9,7 +7,7 @@ import { checkLogicalTypes, outputPrinter, schemaLines } from './record-format.t
 import { type Shell } from '../shell.ts'
 import { type CsvOptions } from './rows/row-options.ts'
 import { requireTopic } from './topic-rules.ts'
-import { escapeControlBytes } from '../terminal-escape.ts'
+import { RecordOutput } from './record-output.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { parsePosition } from '../../operations/positions.ts'
 import { type SchemaLinesDeps } from './schema-lines.ts'
@@ -46,10 +44,10 @@ export async function consumeAsMember(
       '--from takes earliest, latest, an offset or a time with --group.',
     )
   }
-  const { isolation, countMax, writerFor, signal } = prepareOutput(options, shell)
+  const { isolation, countMax, openOutput, signal } = prepareOutput(options, shell)
   await withClientInRack(shell, options.rack, async (client) => {
     await requireTopic(client, topic, 'consume')
-    const write = await writerFor({ client, topic })
+    const output = await openOutput({ client, topic })
     const consumer = client.consumer({
       group: options.group,
       from: position,
@@ -64,7 +62,7 @@ export async function consumeAsMember(
     try {
       if (countMax === 0) return
       for await (const record of consumer.subscribe(topic, { signal })) {
-        await write(record)
+        await output.print(record)
         record.done()
         count += 1
         if (count >= countMax) return
@@ -82,9 +80,7 @@ export async function consumeAsMember(
 interface MemberOutput {
   readonly isolation: Isolation
   readonly countMax: number
-  readonly writerFor: (
-    of: Omit<SchemaLinesDeps, 'shell'>,
-  ) => Promise<(record: PrintableRecord) => Promise<void>>
+  readonly openOutput: (of: Omit<SchemaLinesDeps, 'shell'>) => Promise<RecordOutput>
   /** Aborted by Ctrl-C, or when --timeout expires. */
   readonly signal: AbortSignal
 }
@@ -104,10 +100,9 @@ export function prepareOutput(options: MemberOptions, shell: Shell): MemberOutpu
     )
   }
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
-  const print = outputPrinter(format, options)
+  const output = new RecordOutput(outputPrinter(format, options), options)
   checkLogicalTypes(format, options)
   const { logicalTypes } = options
-  const isEscaped = process.stdout.isTTY && options.raw !== true
   const countMax =
     options.max === undefined ? Infinity : parseInteger(options.max, { what: '--max' })
   shell.catchInterrupt()
@@ -115,19 +110,9 @@ export function prepareOutput(options: MemberOptions, shell: Shell): MemberOutpu
   const { timeoutMs } = shell.options
   const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
   const signal = timeout === undefined ? shell.signal : AbortSignal.any([shell.signal, timeout])
-  const writerFor: MemberOutput['writerFor'] = async (of) => {
-    const schemas = options.schemas
-      ? await schemaLines(format, { ...of, shell, logicalTypes })
-      : undefined
-    return async (record) => {
-      if (schemas?.needsSchemas(record) === true) await schemas.loadSchemas(record)
-      const printed = print(record, schemas)
-      if (printed === undefined) return
-      const bytes = isEscaped ? escapeControlBytes(printed) : printed
-      if (!process.stdout.write(Buffer.concat([bytes, Buffer.from('\n')]))) {
-        await once(process.stdout, 'drain')
-      }
-    }
+  const openOutput: MemberOutput['openOutput'] = async (of) => {
+    if (options.schemas) output.schemas = await schemaLines(format, { ...of, shell, logicalTypes })
+    return output
   }
-  return { isolation, countMax, writerFor, signal }
+  return { isolation, countMax, openOutput, signal }
 }

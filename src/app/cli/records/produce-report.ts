@@ -41,7 +41,9 @@ export class ProduceReport {
   readonly #isMixed: boolean
   readonly #startedAtMs = performance.now()
   readonly #reasons = new Map<string, Reason>()
-  readonly #latencies = new Map<number, number>()
+  readonly #latencies = new Map<number, { count: number }>()
+  /** Records that were sent together and acknowledged together have the same latency. */
+  #latest = { latencyMs: NaN, bucket: { count: 0 } }
   readonly #waiting: { readonly countMax: number; readonly wake: () => void }[] = []
   #sentCount = 0
   #acknowledgedCount = 0
@@ -70,10 +72,11 @@ export class ProduceReport {
 
   /** True if no record was acknowledged and all further records would fail too. */
   get hasFatalError(): boolean {
+    if (this.#acknowledgedCount > 0 || this.#reasons.size === 0) return false
     // INVALID_ARGUMENT means an unknown partition, which affects all records unless each specifies its own.
     const willFail = (code: string): boolean =>
       fatalCodes.has(code) || (code === 'INVALID_ARGUMENT' && !this.#isMixed)
-    return this.#acknowledgedCount === 0 && this.#reasons.keys().some(willFail)
+    return this.#reasons.keys().some(willFail)
   }
 
   sent(): void {
@@ -173,14 +176,17 @@ export class ProduceReport {
 
   #acknowledge(count: number, latencyMs: number): void {
     this.#acknowledgedCount += count
-    const bucket = Math.round(Math.log2(Math.max(latencyMs, 0.01)) * bucketsPerDoubling)
-    this.#latencies.set(bucket, (this.#latencies.get(bucket) ?? 0) + count)
+    if (latencyMs !== this.#latest.latencyMs) {
+      const index = Math.round(Math.log2(Math.max(latencyMs, 0.01)) * bucketsPerDoubling)
+      this.#latest = { latencyMs, bucket: this.#latencies.getOrInsert(index, { count: 0 }) }
+    }
+    this.#latest.bucket.count += count
     this.#wake()
   }
 
   #percentile(quantile: number): number {
     let left = this.#acknowledgedCount * quantile
-    for (const [bucket, count] of [...this.#latencies].sort(([a], [b]) => a - b)) {
+    for (const [bucket, { count }] of [...this.#latencies].sort(([a], [b]) => a - b)) {
       left -= count
       if (left <= 0) return Math.round(2 ** (bucket / bucketsPerDoubling) * 100) / 100
     }
@@ -188,7 +194,7 @@ export class ProduceReport {
   }
 
   #wake(): void {
-    const [first] = this.#waiting
+    const first = this.#waiting.at(0)
     if (first === undefined || this.inFlightCount > first.countMax) return
     this.#waiting.shift()
     first.wake()

@@ -4,6 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { type Acks } from '../../../protocol/core/api/produce.ts'
 import { type CompressionName } from '../../../protocol/core/record/compression.ts'
 import { SluiceError } from '../../../client/errors.ts'
+import { type Delivery } from '../../../client/producer/deliveries.ts'
 import { type ProducerRecord } from '../../../client/records.ts'
 import { type TopicHandle } from '../../../client/topic-handle.ts'
 import { type RecordToSend } from '../../operations/json-record.ts'
@@ -17,7 +18,7 @@ import {
   type RecordWriter,
   transactionMsMax,
 } from './produce-transaction.ts'
-import { type InputRecord, type RecordInput } from './record-input.ts'
+import { type InputBatch, type RecordInput } from './record-input.ts'
 import { RecordSpool } from './record-spool.ts'
 import { requireTopic, type TopicRules } from './topic-rules.ts'
 import { stat } from 'node:fs/promises'
@@ -89,7 +90,7 @@ const unsettledCountMax = 50_000
  */
 export async function sendAtomically(
   run: ProduceRun,
-  records: AsyncIterable<InputRecord>,
+  records: AsyncIterable<InputBatch>,
 ): Promise<Outcome> {
   const { report, stop, sending, topic } = run
   const consequence = 'Nothing was imported.'
@@ -98,11 +99,9 @@ export async function sendAtomically(
     await requireTopic(run.client, topic.name, 'produce')
     const rules = await run.rules()
     using _progress = await showProgress({ ...run, isLogged: true, isValidating: true })
-    for await (const { number, record } of records) {
-      const checked =
-        record instanceof SluiceError ? record : (violationOf(run, rules, record) ?? record)
-      if (checked instanceof SluiceError) failRecord(run, number, checked)
-      else if (report.sentCount === 0 && spool.add(number, checked)) await spool.spill()
+    for await (const batch of records) {
+      spoolValid(run, rules, batch, spool)
+      if (spool.isBlockFull) await spool.spill()
     }
   } catch (cause) {
     return { failure: errorOf(cause), consequence }
@@ -118,10 +117,25 @@ export async function sendAtomically(
   )
 }
 
+/** After the first invalid record, the rest is only validated. */
+function spoolValid(
+  run: ProduceRun,
+  rules: TopicRules,
+  batch: InputBatch,
+  spool: RecordSpool,
+): void {
+  for (const { number, record } of batch) {
+    const checked =
+      record instanceof SluiceError ? record : (violationOf(run, rules, record) ?? record)
+    if (checked instanceof SluiceError) failRecord(run, number, checked)
+    else if (run.report.sentCount === 0) spool.add(number, checked)
+  }
+}
+
 /** Creates the producer, sends all records and waits for their acknowledgements. */
 export async function sendWith(
   run: ProduceRun,
-  records: AsyncIterable<InputRecord>,
+  records: AsyncIterable<InputBatch>,
 ): Promise<Outcome> {
   const { client, shell, report, stop } = run
   const {
@@ -170,7 +184,7 @@ async function sendBlocks(
   spool: RecordSpool,
 ): Promise<void> {
   const { report, topic, stop: signal } = run
-  for await (const block of spool.blocks()) {
+  for await (const block of spool) {
     const sentAtMs = performance.now()
     let count = 0
     const records = function* (): Generator<RecordToSend> {
@@ -188,31 +202,68 @@ async function sendBlocks(
 async function sendAll(
   run: ProduceRun,
   writer: RecordWriter,
-  records: AsyncIterable<InputRecord>,
+  records: AsyncIterable<InputBatch>,
 ): Promise<void> {
   const { report, stop } = run
   const { perSecond } = run.sending
   const startedAtMs = performance.now()
   let [count, unawaitedBytes] = [0, 0]
-  for await (const { number, record } of records) {
-    if (stop.aborted) return
-    if (record instanceof SluiceError) failRecord(run, number, record)
-    else if (record.key === undefined && !run.sending.isAtomic && (await run.rules()).isCompacted)
-      failRecord(run, number, missingKeyError(run))
-    else send(run, writer, number, record)
-    count += 1
-    if (report.inFlightCount >= inFlightCountMax) await waitForInFlight(run, inFlightCountMax / 2)
-    if (!(record instanceof SluiceError)) unawaitedBytes += bytesOf(record)
-    if (unawaitedBytes >= inFlightBytesMax) {
-      await waitForInFlight(run, 0)
-      unawaitedBytes = 0
+  let isCompacted = run.sending.isAtomic ? false : undefined
+  for await (const batch of records)
+    for (const { number, record } of batch) {
+      if (stop.aborted) return
+      if (record instanceof SluiceError) failRecord(run, number, record)
+      else if (record.key === undefined && (isCompacted ??= (await run.rules()).isCompacted))
+        failRecord(run, number, missingKeyError(run))
+      else {
+        send(run, writer, number, record)
+        unawaitedBytes += bytesOf(record)
+      }
+      count += 1
+      if (report.inFlightCount >= inFlightCountMax) await waitForInFlight(run, inFlightCountMax / 2)
+      if (unawaitedBytes >= inFlightBytesMax) {
+        await waitForInFlight(run, 0)
+        unawaitedBytes = 0
+      }
+      if (count % unsettledCountMax === 0) await writer.settled?.({ signal: stop })
+      if (report.hasFatalError) return
+      if (perSecond === undefined) continue
+      const aheadMs = (count / perSecond) * 1000 - (performance.now() - startedAtMs)
+      if (aheadMs > 5) await pause(aheadMs, undefined, { signal: stop }).catch(() => undefined)
     }
-    if (count % unsettledCountMax === 0) await writer.settled?.({ signal: stop })
-    if (report.hasFatalError) return
-    if (perSecond === undefined) continue
-    const aheadMs = (count / perSecond) * 1000 - (performance.now() - startedAtMs)
-    if (aheadMs > 5) await pause(aheadMs, undefined, { signal: stop }).catch(() => undefined)
+}
+
+/** Reports the outcome of one record, without a promise or a result. */
+class CountedDelivery implements Delivery {
+  readonly #report: ProduceReport
+  readonly #line: number
+  readonly #sent = currentTurn()
+
+  constructor(report: ProduceReport, line: number) {
+    this.#report = report
+    this.#line = line
   }
+
+  acknowledged(): void {
+    this.#report.acknowledged(currentTurn().atMs - this.#sent.atMs)
+  }
+
+  resolve(): void {
+    this.acknowledged()
+  }
+
+  reject(error: SluiceError): void {
+    this.#report.failed(error, { line: this.#line, latencyMs: performance.now() - this.#sent.atMs })
+  }
+}
+
+let turn: { readonly atMs: number } | undefined
+
+/** Reads the clock once for all the records that are sent or acknowledged in one synchronous stretch. */
+function currentTurn(): { readonly atMs: number } {
+  if (turn !== undefined) return turn
+  queueMicrotask(() => (turn = undefined))
+  return (turn = { atMs: performance.now() })
 }
 
 function bytesOf({ key, value }: RecordToSend): number {
@@ -257,8 +308,12 @@ function missingKeyError({ topic }: ProduceRun): SluiceError {
 }
 
 function send(run: ProduceRun, writer: RecordWriter, number: number, record: RecordToSend): void {
-  const sentAtMs = performance.now()
   run.report.sent()
+  if (writer.sendTo !== undefined && run.ackedLog === undefined && !isScheduled(run)) {
+    writer.sendTo(run.topic, record, new CountedDelivery(run.report, number))
+    return
+  }
+  const sentAtMs = performance.now()
   writer.send(run.topic, isScheduled(run) ? { ...record, ...run.due } : record).then(
     (metadata) => {
       run.report.acknowledged(performance.now() - sentAtMs, metadata.isDuplicate)

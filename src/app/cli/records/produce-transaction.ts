@@ -9,7 +9,7 @@ import { type SpoolContent } from './record-spool.ts'
 
 /** A producer or a transaction. */
 export type RecordWriter = Pick<Producer, 'send' | 'sendMany'> &
-  Partial<Pick<Transaction, 'settled'>>
+  Partial<Pick<Transaction, 'settled'> & Pick<Producer, 'sendTo'>>
 
 type TransactionOutcome =
   | { readonly isCommitted: true }

@@ -3,40 +3,41 @@
  * unchanged.
  */
 import { formatTimestamp } from '../../../base/timestamp.ts'
-import { utf8 } from '../../../base/bytes.ts'
 import { CommandError } from '../../operations/failure.ts'
-import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
+import { type PrintableRecord, writeRecordMembers } from '../../operations/json-record.ts'
+import { type OutputBuffer } from '../../operations/output-buffer.ts'
 import { unescaped } from '../shell.ts'
 import { checkFormatOptions, type CsvOptions, rowFormats } from './rows/row-options.ts'
-import { csvPrinter, type OutputPrinter, printJsonLine } from './rows/row-output.ts'
+import { csvPrinter, jsonLinePrinter, type RecordPrinter } from './rows/row-output.ts'
 import { SchemaLines, type SchemaLinesDeps } from './schema-lines.ts'
 import { recordSchemas } from '../../../features/admin.ts'
 
-/** Formats one record, without a line ending. */
-type RecordPrinter = (record: PrintableRecord) => Uint8Array
-
-const empty = new Uint8Array(0)
-
 const formatsWithSchemas = ['json', ...rowFormats]
 
-/** The printer of `sluice consume`. Throws for an option that the format would ignore. */
-export function outputPrinter(format: string, options: CsvOptions): OutputPrinter {
+/** The printer of a format, or of a template with fields such as `{key}`. Throws for an option that the format would ignore. */
+export function outputPrinter(format: string, options: CsvOptions = {}): RecordPrinter {
   checkFormatOptions(format, [
     ['--columns', options.columns, ['csv']],
     ['--delimiter', options.delimiter, ['csv']],
     ['--formulas', options.formulas, ['csv']],
   ])
-  if (format === 'jsonl') return printJsonLine
-  if (format === 'csv') return csvPrinter(options)
-  const print = recordPrinter(format)
-  return (record, schemas) => schemas?.print(record) ?? print(record)
+  if (format === 'value') return printValue
+  if (format === 'json') return printRecordJson
+  if (format === 'jsonl') return jsonLinePrinter()
+  return format === 'csv' ? csvPrinter(options) : templatePrinter(format)
 }
 
-/** The printer for a format: `value`, `json`, or a template with fields such as `{key}`. */
-export function recordPrinter(format: string): RecordPrinter {
-  if (format === 'value') return ({ value }) => value ?? empty
-  if (format === 'json') return (record) => utf8(JSON.stringify(jsonOf(record)))
-  return templatePrinter(format)
+function printValue({ value }: PrintableRecord, output: OutputBuffer): void {
+  if (value !== undefined) output.bytes(value)
+}
+
+function printRecordJson(
+  record: PrintableRecord,
+  output: OutputBuffer,
+  schemas?: SchemaLines,
+): void {
+  writeRecordMembers(output, record, schemas?.membersOf(record))
+  output.text('}')
 }
 
 /** Rejects `--logical-types` where no record is converted with its schema. */
@@ -62,20 +63,31 @@ export async function schemaLines(
 }
 
 const fields: Readonly<Record<string, RecordPrinter>> = {
-  topic: ({ topic }) => utf8(topic),
-  partition: ({ partition }) => utf8(String(partition)),
-  offset: ({ offset }) => utf8(String(offset)),
-  timestamp: ({ timestampMs }) => utf8(formatTimestamp(timestampMs)),
-  timestampMs: ({ timestampMs }) => utf8(String(timestampMs)),
-  key: ({ key }) => key ?? empty,
-  value: ({ value }) => value ?? empty,
-  headers: ({ headers }) =>
-    Buffer.concat(
-      headers.flatMap(({ name, value }, index) => [
-        utf8(`${index === 0 ? '' : ','}${name}=`),
-        value ?? empty,
-      ]),
-    ),
+  topic: ({ topic }, output) => {
+    output.text(topic)
+  },
+  partition: ({ partition }, output) => {
+    output.integer(partition)
+  },
+  offset: ({ offset }, output) => {
+    output.integer(offset)
+  },
+  timestamp: ({ timestampMs }, output) => {
+    output.text(formatTimestamp(timestampMs))
+  },
+  timestampMs: ({ timestampMs }, output) => {
+    output.integer(timestampMs)
+  },
+  key: ({ key }, output) => {
+    if (key !== undefined) output.bytes(key)
+  },
+  value: printValue,
+  headers: ({ headers }, output) => {
+    for (const [index, { name, value }] of headers.entries()) {
+      output.text(`${index === 0 ? '' : ','}${name}=`)
+      if (value !== undefined) output.bytes(value)
+    }
+  },
 }
 
 function templatePrinter(template: string): RecordPrinter {
@@ -92,9 +104,17 @@ function templatePrinter(template: string): RecordPrinter {
   // Even parts are literal text, and odd parts are field names.
   const printers = unescaped(template)
     .split(/\{(\w+)\}/)
-    .map((part, index): RecordPrinter => {
-      const bytes = utf8(part)
-      return (index % 2 === 1 ? fields[part] : undefined) ?? (() => bytes)
+    .flatMap((part, index): RecordPrinter | [] => {
+      if (part === '') return []
+      const field = index % 2 === 1 ? fields[part] : undefined
+      return (
+        field ??
+        ((_, output) => {
+          output.text(part)
+        })
+      )
     })
-  return (record) => Buffer.concat(printers.map((print) => print(record)))
+  return (record, output) => {
+    for (const print of printers) print(record, output)
+  }
 }

@@ -3,6 +3,7 @@
  * CSV row or a file.
  */
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
+import { type Writable } from '../../../base/writable.ts'
 import { settings } from '../../../config/settings.ts'
 import { type RecordHeader } from '../../../protocol/core/record/batch-writer.ts'
 import { SluiceError } from '../../../client/errors.ts'
@@ -17,7 +18,7 @@ import { checkEncoding, lineBatches, readInputs, requireLineFeeds, toUtf8 } from
 import { unescaped } from '../shell.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { checkFormatOptions, rowFormats, type RowInputOptions } from './rows/row-options.ts'
-import type { RowInput } from './rows/row-input.ts'
+import type { LineRecord, RowInput } from './rows/row-input.ts'
 import { type SchemaLines } from './schema-lines.ts'
 
 /** The options that control how input is converted into records. */
@@ -34,6 +35,9 @@ export interface InputRecord {
   readonly number: number
   readonly record: RecordToSend | SluiceError
 }
+
+/** The records of one chunk of input. Read them before the next chunk. */
+export type InputBatch = Iterable<InputRecord>
 
 /** The largest batch size that any topic accepts. A JSON line may be longer because of base64 and escapes. */
 const recordBytesMax = settings['message.max.bytes'].max
@@ -96,23 +100,18 @@ export class RecordInput {
     files: readonly string[],
     signal: AbortSignal,
     schemas?: SchemaLines,
-  ): AsyncGenerator<InputRecord> {
-    let number = 0
+  ): AsyncGenerator<InputBatch> {
+    let count = 0
     const batches = readInputs(files, signal, (chunks, name) =>
       this.#format === 'file'
         ? wholeFile(this.#counted(chunks))
         : this.#linesOf(this.#counted(chunks), name),
     )
-    for await (const pieces of batches)
-      for (const piece of pieces) {
-        number += 1
-        const encoded =
-          piece !== undefined && schemas?.mayEncode(piece) === true
-            ? await schemas.encode(piece)
-            : {}
-        const record = encoded instanceof SluiceError ? encoded : this.#recordOf(piece, encoded)
-        if (record !== undefined) yield { number, record }
-      }
+    for await (const pieces of batches) {
+      const encoded = schemas && (await encodeLines(pieces, schemas))
+      yield this.#recordsOf(pieces, count + 1, encoded)
+      count += pieces.length
+    }
   }
 
   /** Like `read`, for the formats of `RowInput`. */
@@ -120,23 +119,20 @@ export class RecordInput {
     files: readonly string[],
     signal: AbortSignal,
     rows: RowInput,
-  ): AsyncGenerator<InputRecord> {
+  ): AsyncGenerator<InputBatch> {
     let [number, firstNumber, file] = [0, 0, '']
     const batches = readInputs(files, signal, (chunks, name) => {
       ;[firstNumber, file] = [number, name]
       return rows.read(toUtf8(this.#counted(chunks), name, this.#encoding), name)
     })
-    for await (const lines of batches)
-      for (const { line, record } of lines) {
-        number = firstNumber + line
-        if (!(record instanceof SluiceError)) yield { number, record: this.#completed(record) }
-        else if (files.length <= 1) yield { number, record }
-        else
-          yield {
-            number,
-            record: new SluiceError(record.code, `${record.message} (line ${line} of ${file})`),
-          }
-      }
+    const numbered = ({ line, record }: LineRecord): InputRecord => {
+      number = firstNumber + line
+      if (!(record instanceof SluiceError)) return { number, record: this.#completed(record) }
+      if (files.length <= 1) return { number, record }
+      const message = `${record.message} (line ${line} of ${file})`
+      return { number, record: new SluiceError(record.code, message) }
+    }
+    for await (const lines of batches) yield Iterator.from(lines).map(numbered)
   }
 
   get readBytes(): number {
@@ -157,10 +153,24 @@ export class RecordInput {
     })
   }
 
+  #recordsOf(
+    pieces: readonly (Uint8Array | undefined)[],
+    firstNumber: number,
+    encoded: ReadonlyMap<number, EncodedFields | SluiceError> | undefined,
+  ): InputBatch {
+    const records: InputRecord[] = []
+    pieces.forEach((piece, index) => {
+      const fields = encoded?.get(index)
+      const record = fields instanceof SluiceError ? fields : this.#recordOf(piece, fields)
+      if (record !== undefined) records.push({ number: firstNumber + index, record })
+    })
+    return records
+  }
+
   /** Returns undefined for a blank line in JSON input. */
   #recordOf(
     bytes: Uint8Array | undefined,
-    encoded: EncodedFields,
+    encoded: EncodedFields | undefined,
   ): RecordToSend | SluiceError | undefined {
     if (bytes === undefined)
       return new SluiceError(
@@ -179,12 +189,16 @@ export class RecordInput {
 
   #completed(record: RecordToSend): RecordToSend {
     if (this.#headers === undefined && this.#partition === undefined) return record
-    const headers = [record.headers ?? [], this.#headers ?? []].flat() as readonly RecordHeader[]
-    return {
-      ...record,
-      ...(headers.length > 0 && { headers }),
-      ...(this.#partition !== undefined && { partition: this.#partition }),
-    }
+    const own = (record.headers ?? []) as readonly RecordHeader[]
+    const added = this.#headers ?? []
+    const { key, value, timestampMs, partition } = record
+    const completed: Writable<RecordToSend> = { key, value }
+    if (own.length + added.length > 0)
+      completed.headers = own.length === 0 ? added : own.concat(added)
+    if (timestampMs !== undefined) completed.timestampMs = timestampMs
+    const chosen = this.#partition ?? partition
+    if (chosen !== undefined) completed.partition = chosen
+    return completed
   }
 
   async *#counted(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -207,13 +221,28 @@ export class RecordInput {
   }
 }
 
+/** Encodes the lines that have a key or value with a schema. Returns the results by index. */
+async function encodeLines(
+  lines: readonly (Uint8Array | undefined)[],
+  schemas: SchemaLines,
+): Promise<ReadonlyMap<number, EncodedFields | SluiceError>> {
+  const encoded = new Map<number, EncodedFields | SluiceError>()
+  for (const [index, line] of lines.entries())
+    if (line !== undefined && schemas.mayEncode(line))
+      encoded.set(index, await schemas.encode(line))
+  return encoded
+}
+
 /** Splits a line into key and value. Without a separator, or when the line has none, there is no key. */
 export function splitLine(
   bytes: Uint8Array,
   separator: Uint8Array | undefined,
 ): { readonly key: Uint8Array | undefined; readonly value: Uint8Array } {
   if (separator === undefined) return { key: undefined, value: bytes }
-  const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(separator)
+  const at =
+    separator.length === 1
+      ? bytes.indexOf(separator[0] ?? 0)
+      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(separator)
   if (at < 0) return { key: undefined, value: bytes }
   return { key: bytes.subarray(0, at), value: bytes.subarray(at + separator.length) }
 }

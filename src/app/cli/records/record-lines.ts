@@ -5,7 +5,7 @@
 import { createReadStream, fstatSync } from 'node:fs'
 import { access, constants, stat } from 'node:fs/promises'
 import { type Readable } from 'node:stream'
-import { concatBytes, utf8 } from '../../../base/bytes.ts'
+import { concatBytes, SharedBytes, utf8 } from '../../../base/bytes.ts'
 import { markedEncoding } from '../../../host/system/text-file.ts'
 import { CommandError } from '../../operations/failure.ts'
 
@@ -21,6 +21,8 @@ type Decoder = InstanceType<typeof TextDecoder>
 const lineFeed = 0x0a
 const carriageReturn = 0x0d
 const markBytesMax = 3
+/** Each chunk passes through the thread pool and several generators. */
+const chunkBytes = 256 * 1024
 const stdin = '-'
 const empty = Buffer.alloc(0)
 
@@ -49,7 +51,8 @@ export async function* readInputs<T>(
   const isAborted = (): boolean => signal.aborted
   for (const file of inputsOf(files)) {
     if (isAborted()) return
-    const input: Readable = file === stdin ? process.stdin : createReadStream(file)
+    const input: Readable =
+      file === stdin ? process.stdin : createReadStream(file, { highWaterMark: chunkBytes })
     const end = (): void => {
       input.destroy()
     }
@@ -143,17 +146,25 @@ export async function* lineBatches(
   }
   for await (const bytes of chunks) {
     const lines: (Uint8Array | undefined)[] = []
+    const shared = new SharedBytes(bytes)
     let start = 0
     for (let at = bytes.indexOf(lineFeed); at >= 0; at = bytes.indexOf(lineFeed, start)) {
-      append(bytes.subarray(start, at))
-      const line = take()
-      lines.push(keepCr || line?.at(-1) !== carriageReturn ? line : line.subarray(0, -1))
+      let line: Uint8Array | undefined = shared.view(start, at - start)
+      if (lineBytes > 0 || line.length > bytesMax) {
+        append(line)
+        line = take()
+      }
+      lines.push(keepCr || line === undefined ? line : withoutCarriageReturn(line))
       start = at + 1
     }
     append(bytes.subarray(start))
     yield lines
   }
   if (lineBytes > 0) yield [take()]
+}
+
+function withoutCarriageReturn(line: Uint8Array): Uint8Array {
+  return line.length > 0 && line[line.length - 1] === carriageReturn ? line.subarray(0, -1) : line
 }
 
 /** Returns the bytes after the byte-order mark, and their decoder unless they are UTF-8. */

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { assert } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
+import { type Writable } from '../../../base/writable.ts'
 import { type RecordHeader } from '../../../protocol/core/record/batch-writer.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { type RecordToSend } from '../../operations/json-record.ts'
@@ -38,8 +39,13 @@ export class RecordSpool {
   #file: FileHandle | undefined
   #recordCount = 0
 
-  /** Copies the record. Returns true if `spill` is due. */
-  add(number: number, { key, value, timestampMs, partition, headers = [] }: RecordToSend): boolean {
+  /** Whether `spill` is due. */
+  get isBlockFull(): boolean {
+    return this.#block.length >= blockBytes
+  }
+
+  /** Copies the record. */
+  add(number: number, { key, value, timestampMs, partition, headers = [] }: RecordToSend): void {
     const block = this.#block
     const list = headers as readonly RecordHeader[] // the only form that `RecordInput` yields
     block.varint(number)
@@ -50,13 +56,12 @@ export class RecordSpool {
     writeBytes(block, key)
     writeBytes(block, value)
     this.#recordCount += 1
-    return block.length >= blockBytes
   }
 
   /** Moves the records in memory to the file. */
   async spill(): Promise<void> {
     const bytes = this.#block.finish()
-    this.#block = new ByteWriter(blockBytes + 65_536)
+    this.#block = new ByteWriter(blockBytes + blockBytes / 4)
     this.#hash.update(bytes)
     this.#lengths.push(bytes.length)
     try {
@@ -85,17 +90,13 @@ export class RecordSpool {
   }
 
   /** Yields the records in order, a few megabytes at a time. */
-  async *blocks(): AsyncGenerator<Iterable<SpooledRecord>> {
+  async *[Symbol.asyncIterator](): AsyncGenerator<Iterable<SpooledRecord>> {
     let position = 0
     for (const length of this.#lengths) {
       yield recordsOf(await this.#read(position, length))
       position += length
     }
     yield recordsOf(this.#block.finish())
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<SpooledRecord> {
-    for await (const block of this.blocks()) yield* block
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -140,14 +141,9 @@ function readRecord(reader: ByteReader): SpooledRecord {
   const headers: RecordHeader[] = []
   for (let left = reader.varint(); left > 0; left--)
     headers.push({ name: reader.text(), value: readBytes(reader) })
-  return {
-    number,
-    record: {
-      key: readBytes(reader),
-      value: readBytes(reader),
-      ...(headers.length > 0 && { headers }),
-      ...(timestampMs !== undefined && { timestampMs }),
-      ...(partition !== undefined && { partition }),
-    },
-  }
+  const record: Writable<RecordToSend> = { key: readBytes(reader), value: readBytes(reader) }
+  if (headers.length > 0) record.headers = headers
+  if (timestampMs !== undefined) record.timestampMs = timestampMs
+  if (partition !== undefined) record.partition = partition
+  return { number, record }
 }

@@ -3,7 +3,7 @@
  * `valueSchemaId`. `produce` encodes a value with that schema ID, and an object without an ID with the latest schema of
  * the topic's subject. Keys are handled the same way.
  */
-import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
+import { MalformedBytesError, textOf } from '../../../base/bytes.ts'
 import { SchemaError } from '../../../base/step-budget.ts'
 import {
   isObject,
@@ -20,7 +20,11 @@ import {
   type Side,
   type TopicSchemas,
 } from '../../operations/record-schemas.ts'
-import { type EncodedFields, jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
+import {
+  type EncodedFields,
+  type PrintableRecord,
+  type ReplacedFields,
+} from '../../operations/json-record.ts'
 import { type Shell } from '../shell.ts'
 import { recordSchemas } from '../../../features/admin.ts'
 
@@ -45,7 +49,7 @@ export class SchemaLines {
     this.#records = records
   }
 
-  /** Whether `loadSchemas` must be called before `print`. */
+  /** Whether `loadSchemas` must be called before `decode`. */
   needsSchemas({ key, value }: Sides): boolean {
     return this.#records.needsLookup(key) || this.#records.needsLookup(value)
   }
@@ -73,18 +77,11 @@ export class SchemaLines {
   }
 
   /** Returns undefined if neither the key nor the value can be decoded with a schema. */
-  print(record: PrintableRecord): Uint8Array | undefined {
-    const readable = { key: this.decode(record.key), value: this.decode(record.value) }
-    if (readable.key === undefined && readable.value === undefined) return undefined
-    const fields = Object.entries(jsonOf(record)).flatMap(([name, plain]) => {
-      const read = name === 'key' || name === 'value' ? readable[name] : undefined
-      if (read === undefined) return [`"${name}":${JSON.stringify(plain)}`]
-      const message =
-        read.message === undefined ? [] : [`"${name}Message":${JSON.stringify(read.message)}`]
-      const raw = read.rawDecimals === true ? [`"${name}RawDecimals":true`] : []
-      return [`"${name}":${read.json}`, `"${name}SchemaId":${read.schemaId}`, ...message, ...raw]
-    })
-    return utf8(`{${fields.join(',')}}`)
+  membersOf(record: Sides): ReplacedFields | undefined {
+    const key = this.decode(record.key)
+    const value = this.decode(record.value)
+    if (key === undefined && value === undefined) return undefined
+    return { key: key && membersOf('key', key), value: value && membersOf('value', value) }
   }
 
   /** A fast pre-check that is false for most lines that `encode` would leave unchanged. */
@@ -149,6 +146,12 @@ export class SchemaLines {
     this.#latest.set(side, latest)
     return latest
   }
+}
+
+function membersOf(side: Side, { json, schemaId, message, rawDecimals }: ReadableValue): string {
+  const named = message === undefined ? '' : `,"${side}Message":${JSON.stringify(message)}`
+  const raw = rawDecimals === true ? `,"${side}RawDecimals":true` : ''
+  return `${json},"${side}SchemaId":${schemaId}${named}${raw}`
 }
 
 /** Empty if the line is not a JSON object. `recordOfJson` reports that error. */

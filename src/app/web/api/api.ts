@@ -8,13 +8,8 @@ import {
   type CoreEndpointName,
 } from '../../../protocol/http/core/endpoints.ts'
 import { type Endpoint } from '../../../protocol/http/core/endpoint.ts'
-import {
-  flag,
-  object,
-  queryObject,
-  type Schema,
-  validate,
-} from '../../../protocol/http/core/json-schema.ts'
+import { flag, object, queryObject, type Schema } from '../../../protocol/http/core/json-schema.ts'
+import { validated } from '../../../protocol/http/request-body.ts'
 import {
   HttpError,
   type Method,
@@ -51,6 +46,10 @@ const servedWhileStarting: ReadonlySet<EndpointName> = new Set([
   'DELETE /session',
   'GET /quorum',
 ])
+/** The handlers of these endpoints parse and validate their bodies in a thread, and get no `input`. */
+const parsedByHandler: ReadonlySet<EndpointName> = new Set(['POST /topics/{topic}/records'])
+type Fields = Schema<Readonly<Record<string, unknown>>>
+
 const changeQuery = object({}, { dryRun: flag })
 
 export const api: RouteFamily<ClusterAccess> = {
@@ -95,8 +94,9 @@ async function handle(
   const isGet = endpoint.startsWith('GET')
   const querySchema = isGet ? takes : kind === 'change' ? changeQuery : object({})
   // Validate the query strictly: a misspelt dryRun must not apply the change.
-  const query = validated(querySchema, queryObject(querySchema, request.query), 'query')
-  const requested = isGet ? query : validated(takes, request.json() ?? {}, 'body')
+  const query = validated(querySchema as Fields, queryObject(querySchema, request.query), 'query')
+  const isParsed = !isGet && !parsedByHandler.has(endpoint)
+  const requested = isParsed ? validated(takes as Fields, request.json() ?? {}, 'body') : query
   const [name = ''] = Object.values(request.params)
   if (requested['follow'] === true && kind === 'records')
     return followRecords(access, name, requested, request)
@@ -129,18 +129,4 @@ async function handle(
 async function loadHandlers(): Promise<Partial<Handlers>> {
   const loaded = await Promise.all(webFeatures.map(async (feature) => feature.loadHandlers()))
   return loaded.reduce((all, handlers) => ({ ...all, ...handlers }), coreHandlers)
-}
-
-function validated(
-  schema: Schema,
-  value: unknown,
-  what: string,
-): Readonly<Record<string, unknown>> {
-  const problem = validate(schema, value, what)
-  if (problem === undefined) return value as Readonly<Record<string, unknown>>
-  throw new HttpError(
-    400,
-    'INVALID_ARGUMENT',
-    `The ${problem}. /api/v1/openapi.json describes this API.`,
-  )
 }

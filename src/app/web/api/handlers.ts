@@ -9,7 +9,7 @@ import {
   type EndpointRequest,
 } from '../../../protocol/http/core/endpoints.ts'
 import { type ChangeView } from '../../../protocol/http/core/views.ts'
-import { type WebRequest } from '../../../protocol/http/routes.ts'
+import { type EncodedJson, type WebRequest } from '../../../protocol/http/routes.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 
 export interface EndpointCall<E extends EndpointName> {
@@ -32,7 +32,7 @@ export interface PlannedChange extends Omit<ChangeView, 'isDone'> {
 export type Handlers = {
   readonly [E in EndpointName]: (
     call: EndpointCall<E>,
-  ) => Promise<E extends ChangeName ? PlannedChange : EndpointResponse<E>>
+  ) => Promise<E extends ChangeName ? PlannedChange : EndpointResponse<E> | EncodedJson>
 }
 
 /** Adapts a change that has no result to report. */

@@ -12,7 +12,7 @@ import {
 } from '../../../protocol/http/core/offset-ranges.ts'
 import { parseFilter } from '../../../protocol/http/core/record-filter.ts'
 import { type StepView } from '../../../protocol/http/core/views.ts'
-import { HttpError } from '../../../protocol/http/routes.ts'
+import { EncodedJson, HttpError } from '../../../protocol/http/routes.ts'
 import { partitionLeadersOf, type VisibleTopic, topicOf, unwrap } from '../visible-topics.ts'
 import { type PartitionWithLeader, offsetsAt } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -21,6 +21,7 @@ import { parsePosition, type StartPosition } from '../../operations/positions.ts
 import { transientErrorMessage, type Search } from './partition-search.ts'
 import { RecordMatcher } from './record-matcher.ts'
 import { runStep } from './search-step.ts'
+import { jsonItemsOf } from './shown-record.ts'
 
 type RecordsQuery = EndpointRequest<'GET /topics/{topic}/records'>
 
@@ -32,12 +33,12 @@ interface Ranges {
 
 const stepLimits = { msMax: 3000, bytesMax: 64 * 1024 * 1024 }
 
-/** Runs one step, and returns its records with a cursor for the rest. */
+/** Runs one step, and returns its records with a cursor for the rest, as the JSON of `StepView`. */
 export async function readRecords(
   access: ClusterAccess,
   name: string,
   requested: RecordsQuery,
-): Promise<StepView> {
+): Promise<EncodedJson> {
   const { search, topic } = await searchOf(access, name, requested)
   const from = parsePosition(requested.from ?? 'earliest', 'from')
   const until = parsePosition(requested.until ?? 'latest', 'until')
@@ -56,15 +57,18 @@ export async function readRecords(
   const leftCount = offsetCountOf(left)
   const problems = [...(given === undefined ? known.problems : []), ...step.problems]
   const cursor = left.length === 0 ? null : encodeCursor(left)
-  const decode = await access.shared.hooks.schemas?.decoderFor(access, requested)
-  return {
-    records: (await decode?.(step.records)) ?? step.records,
+  const rest: Omit<StepView, 'records'> = {
     cursor,
     passedCount: offsetCountOf(given ?? ranges) - leftCount,
     leftCount,
     problems,
     ...search.matcher.hints(),
   }
+  return new EncodedJson([
+    Buffer.from('{"records":['),
+    ...jsonItemsOf(step.records),
+    Buffer.from(`],${JSON.stringify(rest).slice(1)}`),
+  ])
 }
 
 export async function searchOf(

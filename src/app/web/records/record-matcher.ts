@@ -1,13 +1,12 @@
 /**
- * Runs the scans of one search in the search thread. It looks up the schemas that the records turn out to use, with the
+ * Runs the scans of one search in the scanning thread. It looks up the schemas that the records turn out to use, with the
  * caller's permissions, and collects the evidence for hints.
  */
-import { concatBytes } from '../../../base/bytes.ts'
 import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type FilterHint, hintsOf, noEvidence } from '../../../protocol/http/core/filter-hints.ts'
 import { type Term } from '../../../protocol/http/core/record-filter.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
-import { Scanner } from '../scanner.ts'
+import { RecordThreads } from '../record-threads.ts'
 import { type ScanRequest, type ScanResult } from './scan.ts'
 import { type SchemaHooks } from '../web-hooks.ts'
 import { reject } from '../../../protocol/core/api/error-code.ts'
@@ -40,19 +39,20 @@ export class RecordMatcher {
 
   /** Scans again whenever the batches have a schema ID that was not looked up yet. */
   async scan(
-    request: Pick<ScanRequest, 'topic' | 'range' | 'countMax' | 'order'>,
+    request: Pick<ScanRequest, 'topic' | 'range' | 'countMax' | 'bytesMax' | 'order'>,
     batches: readonly Uint8Array[],
   ): Promise<ScanResult> {
     for (;;) {
       const mayLookUp = this.#mayLookUp()
-      const scanned = await this.#access.shared.service(Scanner).scan({
-        ...request,
-        terms: this.#terms,
-        evidence: this.#evidence,
-        schemas: { byId: new Map(this.#schemas), mayLookUp, logicalTypes: this.#logicalTypes },
-        // Copy the bytes, because the buffer is transferred to the search thread.
-        bytes: new Uint8Array(concatBytes(batches)),
-      })
+      const scanned = await this.#access.shared.service(RecordThreads).scan(
+        {
+          ...request,
+          terms: this.#terms,
+          evidence: this.#evidence,
+          schemas: { byId: new Map(this.#schemas), mayLookUp, logicalTypes: this.#logicalTypes },
+        },
+        batches,
+      )
       if (scanned.missingIds.length === 0) return this.#accept(scanned)
       for (const id of scanned.missingIds) {
         if (!this.#mayLookUp()) break
@@ -81,7 +81,7 @@ export class RecordMatcher {
     own.sampledCount = Math.max(own.sampledCount, evidence.sampledCount)
     for (const source of evidence.resolved) own.resolved.add(source)
     for (const path of evidence.paths) own.paths.add(path)
-    if (this.#failure === undefined) return scanned
+    if (this.#failure === undefined || this.#terms.length === 0) return scanned
     const problem = `Some records were searched without their schema: ${this.#failure}`
     return { ...scanned, batchErrors: [...scanned.batchErrors, problem] }
   }

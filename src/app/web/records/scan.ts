@@ -1,4 +1,4 @@
-/** Scans the batches of one fetch for records in an offset range that match a search. Runs in the search thread. */
+/** Scans the batches of one fetch for records in an offset range that match a search. Runs in a record thread. */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import {
   baseOffset,
@@ -16,7 +16,7 @@ import { type OffsetRange } from '../../../protocol/http/core/offset-ranges.ts'
 import { matches, type Term } from '../../../protocol/http/core/record-filter.ts'
 import { type Compressor, openBatch } from '../../../ports/compressor.ts'
 import { StorageFault } from '../../../ports/fault.ts'
-import { type FoundRecord, pageBytesMax, shownHeaderCountMax, shownRecord } from './shown-record.ts'
+import { shownHeaderCountMax, type ShownRecords, ShownRecordWriter } from './shown-record.ts'
 import { type ThreadCodecs, type ThreadSchemas } from './thread-codecs.ts'
 
 export interface ScanRequest {
@@ -29,13 +29,15 @@ export interface ScanRequest {
   /** What earlier scans of the search have seen. */
   readonly evidence: FilterEvidence
   readonly countMax: number
-  /** Which matches to keep if there are more than `countMax`. */
+  /** No match is added once their JSON has this size. */
+  readonly bytesMax: number
+  /** Which matches to keep if there are more than these limits allow. */
   readonly order: 'oldest' | 'newest'
 }
 
 export interface ScanResult {
-  /** The matches, in offset order. */
-  readonly found: readonly FoundRecord[]
+  /** The matches, in the order of the request. */
+  readonly found: ShownRecords
   /** True if there are older matches that did not fit in the page. */
   readonly hasOlder: boolean
   /** All offsets before this one were scanned. */
@@ -61,29 +63,27 @@ export async function scan(
   compressor: Compressor,
   codecs: ThreadCodecs,
 ): Promise<ScanResult> {
-  const { bytes, range, countMax, evidence } = request
-  const context = { decode: codecs.decode, evidence }
-  const lateAtMs = performance.now() + decodingMsMax
+  const { bytes, topic, range, terms, countMax, bytesMax, evidence } = request
+  const context = { decode: (field: Uint8Array) => codecs.decode(field)?.json, evidence }
+  const isPastLimit = lateCheckOf(codecs)
   let [lastOffset, isLate] = [0, false]
   const batchErrors: string[] = []
   let kept: Read[] = []
   let reached = range.from
   let plainBytes = 0
-  const oldest: FoundRecord[] = []
-  let oldestBytes = 0
-  const isEnough = (): boolean => isLate || oldest.length >= countMax || oldestBytes >= pageBytesMax
+  const shown = new ShownRecordWriter({ topic, partition: range.partition }, codecs)
+  const isFull = (): boolean => shown.count >= countMax || shown.bytes >= bytesMax
+  const isEnough = (): boolean => isLate || isFull()
   const keepFrom = (cursor: RecordCursor): void => {
     while (!isEnough() && cursor.next() && cursor.offset < range.to) {
       if (cursor.offset < range.from) continue
       const record = cursor.view()
-      const isMatch = matches(request.terms, searchFields(record), context)
+      const isMatch = terms.length === 0 || matches(terms, searchFields(record), context)
       lastOffset = cursor.offset
-      isLate = codecs.decodedCount > 0 && performance.now() > lateAtMs
+      isLate = isPastLimit()
       if (!isMatch) continue
       if (request.order === 'oldest') {
-        const shown = shownRecord(request.topic, range.partition, record)
-        oldest.push(shown)
-        oldestBytes += shown.bytes
+        shown.add(record)
         continue
       }
       record.headers(shownHeaderCountMax) // parse now, so that an error is attributed to this batch
@@ -107,25 +107,19 @@ export async function scan(
     const next = isEnough() ? lastOffset + 1 : nextOffset(bytes, at)
     reached = Math.min(range.to, Math.max(reached, next))
   }
-  const found = request.order === 'oldest' ? oldest : newestOf(request, kept)
-  const [hasOlder, missingIds] = [found.length < kept.length, [...codecs.missingIds]]
-  return { found, hasOlder, reached, plainBytes, batchErrors, missingIds, evidence }
+  // Only the newest records that fit are converted to JSON.
+  const isShownLate = lateCheckOf(codecs)
+  for (const record of kept.toReversed()) {
+    shown.add(record)
+    if (isFull() || isShownLate()) break
+  }
+  const [hasOlder, missingIds] = [shown.count < kept.length, [...codecs.missingIds]]
+  return { found: shown.finish(), hasOlder, reached, plainBytes, batchErrors, missingIds, evidence }
 }
 
-/** The newest records that fit in a page. Only those are converted to JSON. */
-function newestOf(
-  { topic, range, countMax }: ScanRequest,
-  kept: readonly Read[],
-): readonly FoundRecord[] {
-  const found: FoundRecord[] = []
-  let bytes = 0
-  for (const read of kept.slice(-countMax).toReversed()) {
-    if (bytes >= pageBytesMax) break
-    const shown = shownRecord(topic, range.partition, read)
-    found.push(shown)
-    bytes += shown.bytes
-  }
-  return found.toReversed()
+function lateCheckOf(codecs: ThreadCodecs): () => boolean {
+  const lateAtMs = performance.now() + decodingMsMax
+  return () => codecs.decodedCount > 0 && performance.now() > lateAtMs
 }
 
 /** A search sees only the headers that a record's view can show. */

@@ -5,10 +5,10 @@
  */
 import { Heap } from '../../../base/heap.ts'
 import { type OffsetRange } from '../../../protocol/http/core/offset-ranges.ts'
-import { type RecordView, type StepView } from '../../../protocol/http/core/views.ts'
+import { type StepView } from '../../../protocol/http/core/views.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { partitionLeadersOf, type VisibleTopic } from '../visible-topics.ts'
-import { Scanner } from '../scanner.ts'
+import { RecordThreads } from '../record-threads.ts'
 import { PartitionSearch, type Search } from './partition-search.ts'
 import { type FoundRecord, pageBytesMax } from './shown-record.ts'
 
@@ -18,7 +18,7 @@ export interface StepLimits {
 }
 
 export interface Step {
-  readonly records: readonly RecordView[]
+  readonly records: readonly FoundRecord[]
   /** The remainder of each input range, possibly empty. The least-read partitions come first, for fairness. */
   readonly left: readonly OffsetRange[]
   readonly problems: StepView['problems']
@@ -28,6 +28,8 @@ export interface Step {
 const concurrencyMax = 8
 /** Maximum number of records that a step buffers before it merges them. */
 const bufferedCountMax = 50_000
+/** Without terms, each partition first reads this many times an equal share of the page. */
+const shareMargin = 1.2
 
 export async function runStep(
   search: Search,
@@ -36,14 +38,15 @@ export async function runStep(
   limits: StepLimits,
 ): Promise<Step> {
   const targets = partitionLeadersOf(topic)
+  const openCount = ranges.filter(({ from, to }) => from < to).length
+  const share = search.terms.length > 0 ? 1 : Math.min(1, shareMargin / openCount)
   const searches = ranges.flatMap((range) => {
     const target = targets[range.partition]
-    return target === undefined ? [] : new PartitionSearch(search, target, range)
+    return target === undefined ? [] : new PartitionSearch(search, target, range, share)
   })
-  await search.access.shared
-    .service(Scanner)
-    .steps.run(async () => readAll(search, searches, limits))
-  const { records, takenCounts } = merged(search, searches)
+  const { records, takenCounts } = await search.access.shared
+    .service(RecordThreads)
+    .steps.run(async () => readPage(search, searches, limits))
   const leastReadFirst = searches.toSorted((one, other) => one.readBytes - other.readBytes)
   const left = leastReadFirst.map((each) => each.remainingAfter(takenCounts.get(each) ?? 0))
   const problems = searches.flatMap((each) => {
@@ -53,11 +56,11 @@ export async function runStep(
   return { records, left, problems }
 }
 
-async function readAll(
+async function readPage(
   search: Search,
   searches: readonly PartitionSearch[],
   { msMax, bytesMax }: StepLimits,
-): Promise<void> {
+): Promise<Page> {
   const { access, terms, countMax } = search
   const { clock } = access.shared.started.ports
   const { deadlineAtMs, signal } = access.context(msMax)
@@ -71,47 +74,96 @@ async function readAll(
     bufferedCount >= enoughCount ||
     clock.nowMs() >= deadlineAtMs ||
     signal?.aborted === true
+  const advance = async (each: PartitionSearch): Promise<void> => {
+    const before = { read: each.readBytes, found: each.foundBytes, count: each.found.length }
+    await each.advance()
+    readBytes += each.readBytes - before.read
+    bufferedCount += Math.max(0, each.found.length - before.count)
+    addedBytes += each.foundBytes - before.found
+  }
   for (let open = searches; open.length > 0 && !isStepComplete();) {
     open = open.filter((each) => each.wantsMore())
     await mapBounded(concurrencyMax, open, async (each) => {
       if (isStepComplete() || !each.wantsMore()) return
-      const bytesBefore = each.readBytes
-      const added = await each.advance()
-      readBytes += each.readBytes - bytesBefore
-      bufferedCount += added.length
-      for (const { bytes } of added) addedBytes += bytes
+      await advance(each)
       if (addedBytes < pageBytesMax) return
       addedBytes = 0
       // Free the records that can no longer be in the page.
-      const { takenCounts } = merged(search, searches)
+      const { takenCounts } = new Page(search, searches).filled()
       for (const one of searches) one.keepOnly(takenCounts.get(one) ?? 0)
     })
   }
+  const page = new Page(search, searches)
+  while (terms.length === 0 && !isStepComplete()) {
+    const behind = page.fill({ stopsAtUnread: true })
+    if (behind === undefined) break
+    behind.extend(page.spaceLeft())
+    while (behind.wantsMore() && !isStepComplete()) await advance(behind)
+    page.resume(behind)
+  }
+  return page.filled()
 }
 
-function merged(
-  { order, countMax }: Search,
-  searches: readonly PartitionSearch[],
-): {
-  readonly records: readonly RecordView[]
-  readonly takenCounts: ReadonlyMap<PartitionSearch, number>
-} {
-  const takenCounts = new Map<PartitionSearch, number>()
-  const nextOf = (each: PartitionSearch): FoundRecord | undefined =>
-    each.found[takenCounts.get(each) ?? 0]
-  const sign = order === 'oldest' ? 1 : -1
-  const timeOf = (each: PartitionSearch): number => sign * (nextOf(each)?.record.timestampMs ?? 0)
-  const heads = new Heap<PartitionSearch>((one, other) => timeOf(one) < timeOf(other))
-  for (const each of searches) if (each.found.length > 0) heads.push(each)
-  const records: RecordView[] = []
-  let bytes = 0
-  for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
-    const next = nextOf(head)
-    if (next === undefined || records.length >= countMax || bytes >= pageBytesMax) break
-    records.push(next.record)
-    bytes += next.bytes
-    takenCounts.set(head, (takenCounts.get(head) ?? 0) + 1)
-    if (nextOf(head) !== undefined) heads.push(head)
+/** The next match of a partition. After its last match, the time of that match stands in for the unread records. */
+interface Head {
+  readonly search: PartitionSearch
+  readonly record: FoundRecord | undefined
+  /** Ascending in the order of the page. */
+  readonly time: number
+}
+
+/** Merges the matches of the partitions by timestamp, up to the limits of a page. */
+class Page {
+  readonly records: FoundRecord[] = []
+  readonly takenCounts = new Map<PartitionSearch, number>()
+  readonly #countMax: number
+  readonly #sign: number
+  /** At equal times a match comes first, which may save a read. */
+  readonly #heads = new Heap<Head>(
+    (one, other) =>
+      one.time < other.time ||
+      (one.time === other.time && one.record !== undefined && other.record === undefined),
+  )
+  #bytes = 0
+
+  constructor({ order, countMax }: Search, searches: readonly PartitionSearch[]) {
+    this.#countMax = countMax
+    this.#sign = order === 'oldest' ? 1 : -1
+    for (const each of searches) this.resume(each)
   }
-  return { records, takenCounts }
+
+  spaceLeft(): { readonly count: number; readonly bytes: number } {
+    return { count: this.#countMax - this.records.length, bytes: pageBytesMax - this.#bytes }
+  }
+
+  /** With `stopsAtUnread`, returns the partition whose unread records may come next. Read them, then call `resume`. */
+  fill({ stopsAtUnread }: { readonly stopsAtUnread: boolean }): PartitionSearch | undefined {
+    while (this.records.length < this.#countMax && this.#bytes < pageBytesMax) {
+      const head = this.#heads.pop()
+      if (head === undefined) break
+      const { search, record, time } = head
+      if (record === undefined) {
+        if (stopsAtUnread && search.hasUnread()) return search
+        continue
+      }
+      this.records.push(record)
+      this.#bytes += record.to - record.from
+      this.takenCounts.set(search, (this.takenCounts.get(search) ?? 0) + 1)
+      if (!this.resume(search)) this.#heads.push({ search, record: undefined, time })
+    }
+    return undefined
+  }
+
+  filled(): this {
+    this.fill({ stopsAtUnread: false })
+    return this
+  }
+
+  /** Offers the partition's next match. Returns false if it has none. */
+  resume(search: PartitionSearch): boolean {
+    const record = search.found[this.takenCounts.get(search) ?? 0]
+    if (record === undefined) return false
+    this.#heads.push({ search, record, time: this.#sign * record.timestampMs })
+    return true
+  }
 }

@@ -1,11 +1,12 @@
 /**
- * Turns a record into its JSON view, within a size limit. A small compressed batch can hold a record of 128 MiB, so a larger record
+ * Writes records as the JSON of `RecordView`, within a size limit. A small compressed batch can hold a record of 128 MiB, so a larger record
  * is truncated, and its view says so.
  */
 import { type RecordView as Read } from '../../../protocol/core/record/batch-reader.ts'
 import { type RecordHeader } from '../../../protocol/core/record/batch-writer.ts'
-import { type RecordView } from '../../../protocol/http/core/views.ts'
-import { jsonOf } from '../../operations/json-record.ts'
+import { writeRecordMembers } from '../../operations/json-record.ts'
+import { OutputBuffer } from '../../operations/output-buffer.ts'
+import { type ThreadCodecs } from './thread-codecs.ts'
 
 /** The most bytes of key, value and headers that are shown per record: twice the default `max.message.bytes`. */
 export const shownBytesMax = 2 * 1024 * 1024
@@ -17,33 +18,113 @@ export const pageBytesMax = 4 * 1024 * 1024
 /** The most JSON values in one decoded key or value. A larger one is shown only as bytes. */
 export const decodedValueCountMax = 200_000
 
-/** The most decoded JSON characters in one page. Later records are shown only as bytes. */
-export const decodedCharactersMax = 4 * pageBytesMax
-
-/** A record with the length of its JSON. */
-export interface FoundRecord {
-  readonly record: RecordView
-  readonly bytes: number
+/** Records as JSON, in a form that passes between threads without being copied record by record. */
+export interface ShownRecords {
+  /** A comma follows each record. */
+  readonly json: Uint8Array<ArrayBuffer>
+  /** For each record: its offset, its timestamp, and the end of its comma. */
+  readonly index: Float64Array
 }
 
-export function shownRecord(topic: string, partition: number, read: Read): FoundRecord {
-  const { offset, timestampMs } = read
-  const full = { key: read.key(), value: read.value(), headers: read.headers(shownHeaderCountMax) }
-  const [keyBytes, valueBytes] = [full.key?.length ?? 0, full.value?.length ?? 0]
-  const headerCount = read.headerCount()
-  const isComplete =
-    headerCount <= shownHeaderCountMax &&
-    keyBytes + valueBytes + sizeOf(full.headers) <= shownBytesMax
-  const fields = isComplete
-    ? full
-    : {
-        key: prefixOf(full.key, shownBytesMax / 4),
-        value: prefixOf(full.value, shownBytesMax / 2),
-        headers: firstHeaders(full.headers, shownBytesMax / 4),
-      }
-  const json = jsonOf({ topic, partition, offset, timestampMs, ...fields }) as RecordView
-  const record = isComplete ? json : { ...json, truncated: { keyBytes, valueBytes, headerCount } }
-  return { record, bytes: JSON.stringify(record).length }
+/** One of `ShownRecords`. Its JSON and comma are the bytes from `from` to `to`. */
+export interface FoundRecord {
+  readonly offset: number
+  readonly timestampMs: number
+  readonly json: Uint8Array
+  readonly from: number
+  readonly to: number
+}
+
+export function foundRecordsOf({ json, index }: ShownRecords): FoundRecord[] {
+  const records: FoundRecord[] = []
+  for (let at = 0, from = 0; at < index.length; at += 3) {
+    const to = index[at + 2] ?? 0
+    records.push({ offset: index[at] ?? 0, timestampMs: index[at + 1] ?? 0, json, from, to })
+    from = to
+  }
+  return records
+}
+
+/** The items of a JSON array. Records that are adjacent in their buffer become one piece. */
+export function jsonItemsOf(records: readonly FoundRecord[]): readonly Uint8Array[] {
+  const pieces: Uint8Array[] = []
+  let from: number | undefined
+  records.forEach((record, at) => {
+    const next = records[at + 1]
+    from ??= record.from
+    if (next?.json === record.json && next.from === record.to) return
+    pieces.push(record.json.subarray(from, next === undefined ? record.to - 1 : record.to))
+    from = undefined
+  })
+  return pieces
+}
+
+/** A thread scans one fetch at a time, so its writers take turns with one buffer. */
+const output = new OutputBuffer()
+
+/** Collects the records of one partition. A new writer discards the records of the previous one. */
+export class ShownRecordWriter {
+  readonly #index: number[] = []
+  readonly #source: { readonly topic: string; readonly partition: number }
+  readonly #codecs: ThreadCodecs
+
+  constructor(
+    source: { readonly topic: string; readonly partition: number },
+    codecs: ThreadCodecs,
+  ) {
+    this.#source = source
+    this.#codecs = codecs
+    output.length = 0
+  }
+
+  get count(): number {
+    return this.#index.length / 3
+  }
+
+  get bytes(): number {
+    return output.length
+  }
+
+  /** Throws `MalformedBytesError`, and then writes nothing, if the headers are malformed. */
+  add(read: Read): void {
+    const { topic, partition } = this.#source
+    const { offset, timestampMs } = read
+    const key = read.key()
+    const value = read.value()
+    const headers = read.headers(shownHeaderCountMax)
+    const keyBytes = key?.length ?? 0
+    const valueBytes = value?.length ?? 0
+    const headerCount = read.headerCount()
+    const record = { topic, partition, offset, timestampMs, key, value, headers }
+    if (
+      headerCount <= shownHeaderCountMax &&
+      keyBytes + valueBytes + sizeOf(headers) <= shownBytesMax
+    ) {
+      writeRecordMembers(output, record)
+      this.#addReadable(',"readableKey":', key)
+      this.#addReadable(',"readableValue":', value)
+    } else {
+      writeRecordMembers(output, {
+        ...record,
+        key: prefixOf(key, shownBytesMax / 4),
+        value: prefixOf(value, shownBytesMax / 2),
+        headers: firstHeaders(headers, shownBytesMax / 4),
+      })
+      output.text(`,"truncated":${JSON.stringify({ keyBytes, valueBytes, headerCount })}`)
+    }
+    output.text('},')
+    this.#index.push(offset, timestampMs, output.length)
+  }
+
+  finish(): ShownRecords {
+    return { json: new Uint8Array(output.written()), index: new Float64Array(this.#index) }
+  }
+
+  /** The bytes are shown as well, so that a record can be sent again. */
+  #addReadable(member: string, bytes: Uint8Array | undefined): void {
+    const readable = bytes && this.#codecs.decode(bytes)
+    if (readable !== undefined) output.text(`${member}${JSON.stringify(readable)}`)
+  }
 }
 
 function sizeOf(headers: readonly RecordHeader[]): number {

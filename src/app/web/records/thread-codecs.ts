@@ -1,4 +1,5 @@
-/** How the search thread decodes and encodes keys and values with schemas. The codecs come from a feature. */
+/** How the record threads decode and encode keys and values with schemas. The codecs come from a feature. */
+import type { ReadableValue } from '../../operations/record-schemas.ts'
 
 export interface ThreadSchemas {
   /** The results of `SchemaHooks.lookUp`. Null for an ID that was looked up and is not registered. */
@@ -34,8 +35,8 @@ export interface ThreadCodecs {
   readonly missingIds: ReadonlySet<number>
   /** How many keys and values had a registered schema. */
   readonly decodedCount: number
-  /** Returns JSON text, or undefined if no registered schema decodes the bytes. */
-  readonly decode: (bytes: Uint8Array) => string | undefined
+  /** Returns undefined if no registered schema decodes the bytes. */
+  readonly decode: (bytes: Uint8Array) => ReadableValue | undefined
   readonly encode: (values: readonly RecordField[]) => EncodeResult
 }
 

@@ -9,8 +9,13 @@ import {
   offsetCountOf,
   type OffsetRange,
 } from '../../../protocol/http/core/offset-ranges.ts'
-import { type RecordView, type StepView } from '../../../protocol/http/core/views.ts'
-import { HttpError, type WebResponse, type WebRequest } from '../../../protocol/http/routes.ts'
+import { type StepView } from '../../../protocol/http/core/views.ts'
+import {
+  EncodedJson,
+  HttpError,
+  type WebResponse,
+  type WebRequest,
+} from '../../../protocol/http/routes.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type VisibleTopic, topicOf } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -18,6 +23,7 @@ import { parsePosition } from '../../operations/positions.ts'
 import { type Search } from './partition-search.ts'
 import { selectPartitions, parseCursor, invalid, rangesOf, searchOf } from './read-records.ts'
 import { runStep } from './search-step.ts'
+import { type FoundRecord, jsonItemsOf } from './shown-record.ts'
 
 interface TailOptions {
   readonly search: Search
@@ -55,13 +61,12 @@ export async function followRecords(
     { search, topic, partitions, isSample, isFromLatest: from === 'latest' },
     [...ranges, ...(cursor === undefined ? [] : parseCursor(cursor, topic))],
   )
-  const decode = await access.shared.hooks.schemas?.decoderFor(access, requested)
   return {
     events: async (send) => {
       for (let lastProgress = ''; !signal.aborted;) {
         const { records, ...json } = await tail.poll()
-        for (const record of (await decode?.(records)) ?? records)
-          await send({ event: 'record', json: record })
+        for (const record of records)
+          await send({ event: 'record', json: new EncodedJson(jsonItemsOf([record])) })
         const id = tail.cursor()
         const progress = `${id} ${JSON.stringify(json)}`
         if (progress !== lastProgress)
@@ -94,7 +99,7 @@ class TopicTail {
 
   /** The records since the last poll, oldest first. */
   async poll(): Promise<{
-    readonly records: readonly RecordView[]
+    readonly records: readonly FoundRecord[]
     readonly leftOutCount: number
     readonly problems: StepView['problems']
     readonly hints?: StepView['hints']

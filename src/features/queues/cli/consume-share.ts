@@ -27,15 +27,15 @@ export async function consumeAsShareMember(
     const message = `--from takes earliest or latest with --share. For another position, let the group consume once, then run: ${reset}`
     throw new CommandError('USAGE', message)
   }
-  const { isolation, countMax, writerFor, signal } = prepareOutput(options, shell)
+  const { isolation, countMax, openOutput, signal } = prepareOutput(options, shell)
   await withClient(shell, async (client) => {
     await requireTopic(client, topic, 'consume')
-    const write = await writerFor({ client, topic })
+    const output = await openOutput({ client, topic })
     if (countMax === 0) return
     const queue = client.queue(topic, { group: options.group, from, isolation })
     let count = 0
     const print: Parameters<typeof queue.run>[0] = async (record) => {
-      await write(record)
+      await output.print(record)
       if (++count >= countMax) await queue.close()
     }
     // Print a record regardless of its delivery count.

@@ -2,7 +2,7 @@
 import { avroRows } from '../core/rows/avro-rows.ts'
 import { jsonRows } from '../core/rows/json-rows.ts'
 import { jsonText, type SourceType } from '../core/rows/record-reader.ts'
-import { isObject, itemsOf, type Json, parseJson, printJson } from '../../../base/json-value.ts'
+import { isObject, itemsOf, type Json, parseJson } from '../../../base/json-value.ts'
 import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
 import { protobufRows } from '../host/protobuf/protobuf-rows.ts'
 import { recordJson } from '../host/record-json.ts'
@@ -47,7 +47,7 @@ export async function rowSchemaOf(
     ),
     encode: (json) => {
       try {
-        return converter.write(printJson(json), undefined, false, side === 'key')
+        return converter.write({ parsed: json }, undefined, false, side === 'key')
       } catch (cause) {
         const why = cause instanceof Error ? cause.message : String(cause)
         throw new SluiceError('INVALID_RECORD', `it does not match the schema ${schemaId}: ${why}`)

@@ -9,7 +9,8 @@ import { parseAvro } from '../core/avro/parse.ts'
 import { avroJson } from '../core/avro/values.ts'
 import { StepBudget } from '../../../base/step-budget.ts'
 import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
-import { parseJson, printJson } from '../../../base/json-value.ts'
+import { type Json, parseJson, printJson } from '../../../base/json-value.ts'
+import { Slab } from '../../../base/slab.ts'
 import { type WriterSchema } from '../core/schema-codec.ts'
 import { jsonValidator } from './json-codec.ts'
 import { formatMismatch } from './mismatch.ts'
@@ -18,6 +19,11 @@ import { indexWriter, messageOfRecord } from './protobuf/protobuf-indexes.ts'
 import { checkPropertyNames, protobufFromJson, protobufToJson } from './protobuf/protobuf-json.ts'
 import { messageIn, writerFile } from './protobuf/protobuf-library.ts'
 import { wireMismatch } from './protobuf/protobuf-wire-check.ts'
+
+/** JSON that the caller has parsed already. */
+export interface ParsedJson {
+  readonly parsed: Json
+}
 
 /** Both functions throw an error that describes the mismatch. */
 export interface RecordJson {
@@ -31,7 +37,7 @@ export interface RecordJson {
   ) => { readonly json: string; readonly message?: string; readonly rawDecimals?: boolean }
   /** Takes what `read` returned. `rawDecimals` allows the bytes of an Avro decimal to look like a number. */
   readonly write: (
-    json: string,
+    json: string | ParsedJson,
     message: string | undefined,
     rawDecimals?: boolean,
     isKey?: boolean,
@@ -43,6 +49,8 @@ export interface RecordJsonOptions {
   readonly logicalTypes?: boolean | undefined
 }
 
+const slab = new Slab()
+
 /** Throws if the schema is invalid. */
 export function recordJson(
   id: number,
@@ -52,9 +60,20 @@ export function recordJson(
   const { read, write } = { AVRO: avroRecordJson, JSON: plainJson, PROTOBUF: protobufJson }[
     writer.schema.type
   ](writer, options)
-  const header = new Uint8Array(schemaHeaderBytes)
-  setInt32(header, 1, id)
-  return { read, write: (...given) => concatBytes([header, write(...given)]) }
+  return {
+    read,
+    write: (json, message, rawDecimals, isKey) => {
+      const body = write(json, message, rawDecimals, isKey)
+      const bytes = slab.take(schemaHeaderBytes + body.length)
+      setInt32(bytes, 1, id)
+      bytes.set(body, schemaHeaderBytes)
+      return bytes
+    },
+  }
+}
+
+export function jsonTextOf(json: string | ParsedJson): string {
+  return typeof json === 'string' ? json : printJson(json.parsed)
 }
 
 function avroRecordJson({ schema, imports }: WriterSchema, options: RecordJsonOptions): RecordJson {
@@ -63,9 +82,10 @@ function avroRecordJson({ schema, imports }: WriterSchema, options: RecordJsonOp
   return {
     read: (bytes, budget) => {
       const { json, rawDecimals } = read(bytes.subarray(schemaHeaderBytes), budget)
-      return { json: printJson(json), ...(rawDecimals && { rawDecimals }) }
+      return rawDecimals ? { json: printJson(json), rawDecimals } : { json: printJson(json) }
     },
-    write: (json, _, rawDecimals) => write(parseJson(json), rawDecimals),
+    write: (json, _, rawDecimals) =>
+      write(typeof json === 'string' ? parseJson(json) : json.parsed, rawDecimals),
   }
 }
 
@@ -75,7 +95,8 @@ function plainJson({ schema, imports }: WriterSchema): RecordJson {
     read: (bytes, budget) => ({
       json: printJson(parseJson(textOf(bytes.subarray(schemaHeaderBytes)), budget)),
     }),
-    write: (json) => {
+    write: (given) => {
+      const json = jsonTextOf(given)
       check ??= jsonValidator(schema.text, { imports })
       const mismatch = check(JSON.parse(json))
       if (mismatch !== undefined) throw new Error(mismatch)
@@ -103,7 +124,7 @@ function protobufJson(writer: WriterSchema, options: RecordJsonOptions): RecordJ
     },
     write: (json, name, _, isKey = false) => {
       const message = messageIn(linked, name)
-      const body = protobufFromJson(message, json, registry)
+      const body = protobufFromJson(message, jsonTextOf(json), registry)
       return concatBytes([indexWriter(message)(body, !isKey), body])
     },
   }

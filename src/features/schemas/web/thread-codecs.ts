@@ -1,16 +1,17 @@
 /**
- * Decodes and encodes keys and values with registered schemas, in the search thread. Each request carries the schemas
+ * Decodes and encodes keys and values with registered schemas, in a record thread. Each request carries the schemas
  * that its caller may read. Only the parsed forms are kept between requests.
  */
 import { setInt32 } from '../../../base/big-endian.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
-import { parseJson, printJson } from '../../../base/json-value.ts'
+import { parseJson } from '../../../base/json-value.ts'
 import { StepBudget } from '../../../base/step-budget.ts'
 import { schemaHeaderBytes, schemaIdAt } from '../../../protocol/core/record/schema-id.ts'
 import { interpretedValidator } from '../host/json-interpreter.ts'
-import { recordJson, type RecordJson } from '../host/record-json.ts'
+import { jsonTextOf, recordJson, type RecordJson } from '../host/record-json.ts'
 import { type WriterSchema } from '../core/schema-codec.ts'
+import { type ReadableValue } from '../../../app/operations/record-schemas.ts'
 import { decodedValueCountMax } from '../../../app/web/records/shown-record.ts'
 import {
   type EncodeResult,
@@ -32,7 +33,7 @@ export class SchemaCodecs implements ThreadCodecs {
     this.#schemas = schemas
   }
 
-  readonly decode = (bytes: Uint8Array): string | undefined => {
+  readonly decode = (bytes: Uint8Array): ReadableValue | undefined => {
     const id = schemaIdAt(bytes) ?? 0
     if (id === 0) return undefined
     const { byId, mayLookUp } = this.#schemas
@@ -43,7 +44,7 @@ export class SchemaCodecs implements ThreadCodecs {
     try {
       return typeof codec === 'string'
         ? undefined
-        : codec.read(bytes, new StepBudget(decodedValueCountMax)).json
+        : { schemaId: id, ...codec.read(bytes, new StepBudget(decodedValueCountMax)) }
     } catch {
       return undefined // the bytes only happen to start with a schema ID
     }
@@ -57,7 +58,7 @@ export class SchemaCodecs implements ThreadCodecs {
       try {
         // The copy keeps a shared buffer from being cloned for every value.
         encoded.push(
-          new Uint8Array(codec.write(printJson(parseJson(json)), message, false, side === 'key')),
+          new Uint8Array(codec.write({ parsed: parseJson(json) }, message, false, side === 'key')),
         )
       } catch (cause) {
         return { encoded, mismatch: `does not match schema ${schemaId}: ${messageOf(cause)}` }
@@ -95,7 +96,8 @@ export class SchemaCodecs implements ThreadCodecs {
 /** Replaces the writer of `recordJson`, which generates code from the schema and so must not run in a node. */
 function jsonWriter(id: number, writer: WriterSchema): RecordJson['write'] {
   let mismatchOf: ReturnType<typeof interpretedValidator> | undefined
-  return (json) => {
+  return (given) => {
+    const json = jsonTextOf(given)
     mismatchOf ??= interpretedValidator(writer)
     const mismatch = mismatchOf(JSON.parse(json))
     if (mismatch !== undefined) throw new Error(mismatch)

@@ -134,8 +134,8 @@ export class BatchWriter {
 }
 
 export interface RecordToEncode {
-  readonly key?: Uint8Array
-  readonly value?: Uint8Array
+  readonly key?: Uint8Array | undefined
+  readonly value?: Uint8Array | undefined
   readonly headers?: readonly RecordHeader[]
   /** Milliseconds since the Unix epoch. */
   readonly timestampMs: number

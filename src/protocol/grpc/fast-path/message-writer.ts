@@ -63,6 +63,21 @@ export function writeDirectly(
   }
 }
 
+/** Copies the messages, each after its prefix, into one buffer. */
+export function framesOf(messages: readonly WireMessage[]): Uint8Array {
+  const frames = Buffer.allocUnsafe(
+    messages.reduce((sum, one) => sum + prefixBytes + one.length, 0),
+  )
+  let at = 0
+  for (const message of messages) {
+    frames[at] = 0
+    setInt32(frames, at + 1, message.length)
+    message.copy(frames, at + prefixBytes)
+    at += prefixBytes + message.length
+  }
+  return frames
+}
+
 /** Returns false if the message cannot be copied. */
 function tryWrite(writer: StreamWriter, message: WireMessage, onSent: () => void): boolean {
   const isEncoded = message instanceof EncodedMessage

@@ -2,7 +2,7 @@
  * Puts a server's bidirectional call on the fast path. A message that arrives in several chunks still passes
  * `frame-guard.ts` first, and pausing the call still pauses the HTTP/2 stream.
  */
-import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js'
+import { Metadata, type ServerDuplexStream, type ServerWritableStream } from '@grpc/grpc-js'
 import { readDirectly, type ReadTarget } from '../../../host/system/sockets/direct-reads.ts'
 import { watchFlow } from '../../../host/system/sockets/skip-read-queue.ts'
 import { bypassFor } from '../bypass/data-bypass.ts'
@@ -10,7 +10,7 @@ import type { WireMessage } from '../codec/wire-message.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
 import { usesFastPath } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
-import { type SendMessage, writeDirectly, writeQueued } from './message-writer.ts'
+import { framesOf, type SendMessage, writeDirectly, writeQueued } from './message-writer.ts'
 
 /**
  * Call this before the call has read or written a message. `decode` must be the deserializer of its method, and
@@ -52,4 +52,22 @@ export function useFastPath<M>(
   const isFlowing = (): boolean => stream.readableFlowing === true && stream.readableLength === 0
   const writer = bypassFor(stream, call.getPath())?.claim(stream, target, isFlowing)
   return writeDirectly(call, stream, writer)
+}
+
+/**
+ * Returns a function that sends many messages of a call with one write, where grpc-js would wait for the socket after
+ * each. Call this before the call has written a message.
+ */
+export function messagesWriterOf<R>(
+  call: ServerWritableStream<R, WireMessage>,
+): (messages: readonly WireMessage[], onSent: () => void) => void {
+  const stream = usesFastPath ? http2StreamOf(call) : undefined
+  call.sendMetadata(new Metadata())
+  return (messages, onSent) => {
+    if (stream?.writable === true) stream.write(framesOf(messages), onSent)
+    else
+      messages.forEach((message, index) => {
+        call.write(message, index === messages.length - 1 ? onSent : undefined)
+      })
+  }
 }

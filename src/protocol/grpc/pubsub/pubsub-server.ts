@@ -27,6 +27,8 @@ import { errorToWire } from '../mapping/translation.ts'
 import { messageCodec } from '../mapping/shape-codec.ts'
 import { itemCounterOf } from '../server/request-items.ts'
 import { timeoutOf } from '../server/unary-handler.ts'
+import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
+import { messagesWriterOf } from '../fast-path/server-call.ts'
 import { resetStream } from '../http2-internals.ts'
 import { publish, type PublishRejection } from './publish.ts'
 import { subscribe } from './subscribe.ts'
@@ -39,7 +41,7 @@ export interface PubSubOptions {
 }
 
 type PublishCall = ServerUnaryCall<Buffer, Buffer>
-type SubscribeCall = ServerWritableStream<Buffer, Written<wire.SubscribeAnswer>>
+type SubscribeCall = ServerWritableStream<Buffer, WireMessage>
 type PublishCallback = sendUnaryData<Buffer>
 
 const publishDecoder = decoderOf<wire.PublishRequest>('PublishRequest')
@@ -99,13 +101,7 @@ export function registerPubSub(
   }
   const log = '/sluice.v1.Log'
   server.register(`${log}/Publish`, publishHandler, undecoded, undecoded, 'unary')
-  server.register(
-    `${log}/Subscribe`,
-    subscribeHandler,
-    serializeSubscribeResult,
-    undecoded,
-    'serverStream',
-  )
+  server.register(`${log}/Subscribe`, subscribeHandler, asBuffer, undecoded, 'serverStream')
   return {
     close: async () => leaders.close(),
   }
@@ -167,6 +163,7 @@ class CallSink {
   readonly #clock: Clock
   readonly #streams: Set<Drainable>
   readonly #abort = new AbortController()
+  #write: ReturnType<typeof messagesWriterOf> | undefined
   #expiryTimer: Timer | undefined
   #expiry: Rejection | undefined
 
@@ -184,21 +181,21 @@ class CallSink {
     return this.#abort.signal
   }
 
-  async send(record: Written<wire.SubscribedRecord>): Promise<void> {
+  async send(messages: readonly WireMessage[]): Promise<void> {
     this.endIfRevoked()
-    if (this.signal.aborted || this.#call.write({ record })) return
+    if (this.signal.aborted) return
+    const write = (this.#write ??= messagesWriterOf(this.#call))
     await new Promise<void>((resolve) => {
       const stallTimer = this.#clock.after(responseStallMsMax, () => {
         resetStream(this.#call)
       })
       const resume = (): void => {
         stallTimer.cancel()
-        this.#call.off('drain', resume)
         this.signal.removeEventListener('abort', resume)
         resolve()
       }
-      this.#call.on('drain', resume)
       this.signal.addEventListener('abort', resume)
+      write(messages, resume)
     })
   }
 
@@ -228,7 +225,8 @@ class CallSink {
 
   end(rejection = this.#expiry): void {
     this.drain()
-    if (rejection !== undefined) this.#call.write(rejectionToWire(rejection))
+    if (rejection !== undefined)
+      this.#call.write(serializeSubscribeResult(rejectionToWire(rejection)))
     this.#call.end()
   }
 }

@@ -10,6 +10,7 @@ import type { RequestContext } from '../../core/api/request-context.ts'
 import { headerCountMax, RecordCursor, type RecordView } from '../../core/record/batch-reader.ts'
 import { batchBytes, compression, isControl, nextOffset } from '../../core/record/batch-header.ts'
 import { verifyBatch } from '../../core/record/verify-batch.ts'
+import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
 import { offset, type Offset, partitionIndex } from '../../../base/id.ts'
 import type { Clock } from '../../../ports/clock.ts'
@@ -17,20 +18,22 @@ import { type Compressor, inflateBatch } from '../../../ports/compressor.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { type ByteBudget, type HeldBytes, Semaphore } from '../../../runtime/semaphore.ts'
 import type * as wire from '../messages.ts'
-import type { Written } from '../messages.ts'
+import type { WireMessage } from '../codec/wire-message.ts'
 import type { PartitionLeaders, KnownPartition } from '../../../ports/partition-leaders.ts'
-import { recordToWire } from './records.ts'
+import { encodeSubscribed } from './records.ts'
 
 const fetchBytesMax = 256 * 1024
 const smallBatchBytesMax = 1024 * 1024
+/** Records are sent together until their messages have this size. */
+const chunkBytesMax = 64 * 1024
 const fetchWaitMs = 500
 /** How long a partition may be without a leader before the subscription ends. */
 const leaderTimeoutMs = 30_000
 
 /** The destination of a subscription's records. */
 export interface RecordSink {
-  /** Sends a record. Resolves when the client is ready for more. */
-  readonly send: (record: Written<wire.SubscribedRecord>) => Promise<void>
+  /** Sends the messages of some records. Resolves when the client is ready for more. */
+  readonly send: (messages: readonly WireMessage[]) => Promise<void>
   readonly signal: AbortSignal
 }
 
@@ -192,6 +195,7 @@ class SubscribedPartition {
 
   async #sendAll(slices: readonly Uint8Array[], endOffset: number): Promise<void> {
     const bytes = concatBytes(slices)
+    for (const slice of slices) releaseSlice(slice)
     for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
       const invalid = verifyBatch(bytes, at)
       if (invalid !== undefined) throw new MalformedBytesError(`a batch of the leader: ${invalid}`)
@@ -218,14 +222,31 @@ class SubscribedPartition {
   }
 
   async #sendRecords(cursor: RecordCursor, endOffset: number): Promise<void> {
-    const { request, sink, topicPartition, count } = this.#options
-    while (!this.#isDone() && cursor.next()) {
-      const isInRange = cursor.offset >= this.#position && cursor.offset < endOffset
-      if (!isInRange) continue
-      count.left -= 1
-      const record = recordToWire(this.#checkHeaderCount(cursor.view()), request.asText)
-      await sink.send({ partition: topicPartition.partition, offset: cursor.offset, record })
+    for (let hasMore = true; hasMore && !this.#isDone();) {
+      const messages: WireMessage[] = []
+      try {
+        hasMore = this.#encodeChunk(cursor, endOffset, messages)
+      } finally {
+        // The records before a malformed one are delivered.
+        if (messages.length > 0) await this.#options.sink.send(messages)
+      }
     }
+  }
+
+  /** Returns false at the end of the batch. */
+  #encodeChunk(cursor: RecordCursor, endOffset: number, messages: WireMessage[]): boolean {
+    const { request, topicPartition, count } = this.#options
+    const [{ partition }, { asText }] = [topicPartition, request]
+    for (let bytes = 0; bytes < chunkBytesMax && count.left > 0;) {
+      if (!cursor.next()) return false
+      if (cursor.offset < this.#position || cursor.offset >= endOffset) continue
+      const record = this.#checkHeaderCount(cursor.view())
+      const message = encodeSubscribed({ partition, record, asText })
+      count.left -= 1
+      bytes += message.length
+      messages.push(message)
+    }
+    return true
   }
 
   #checkHeaderCount(record: RecordView): RecordView {

@@ -88,34 +88,51 @@ export function described<T>(description: string, schema: Schema<T>): Schema<T> 
  * in the message.
  */
 export function validate(schema: Schema, value: unknown, path: string): string | undefined {
-  const forms = schema.anyOf ?? [schema]
-  const form = forms.find((each) => hasType(each, value))
-  if (form === undefined) return `${path} is not ${forms.map(describeExpected).join(' or ')}`
-  const { items } = form
-  if (items !== undefined && Array.isArray(value))
-    return firstProblem(value, (item, index) => validate(items, item, `${path}[${index}]`))
-  return form.type === 'object' && isObject(value) ? validateFields(form, value, path) : undefined
+  const problem = problemOf(schema, value)
+  return problem === undefined ? undefined : `${path}${problem}`
 }
 
-function validateFields(
+/** The message without the start of its path, which is built only for a value that is invalid. */
+function problemOf(schema: Schema, value: unknown): string | undefined {
+  const form = formOf(schema, value)
+  if (form === undefined)
+    return ` is not ${(schema.anyOf ?? [schema]).map(describeExpected).join(' or ')}`
+  if (form.type === 'object' && isObject(value)) return problemOfFields(form, value)
+  const { items } = form
+  if (items === undefined || !Array.isArray(value)) return undefined
+  for (let index = 0; index < value.length; index++) {
+    const problem = problemOf(items, value[index])
+    if (problem !== undefined) return `[${index}]${problem}`
+  }
+  return undefined
+}
+
+function formOf(schema: Schema, value: unknown): Schema | undefined {
+  if (schema.anyOf === undefined) return hasType(schema, value) ? schema : undefined
+  return schema.anyOf.find((form) => hasType(form, value))
+}
+
+function problemOfFields(
   { properties = {}, required = [], additionalProperties }: Schema,
   value: Readonly<Record<string, unknown>>,
-  path: string,
 ): string | undefined {
-  const problem = firstProblem(Object.entries(value), ([name, field]) => {
+  for (const name of Object.keys(value)) {
     const fieldSchema = Object.hasOwn(properties, name) ? properties[name] : additionalProperties
-    if (fieldSchema !== undefined)
-      return validate(fieldSchema, field, `${path}.${name.slice(0, 100)}`)
-    const names = Object.keys(properties)
-    const near = nearestWord(name, names)
-    const hint =
-      near === undefined
-        ? `valid fields: ${names.length > 0 ? names.join(', ') : 'none'}`
-        : `use ${near}`
-    return `${path} has no field ${JSON.stringify(name.slice(0, 100))}: ${hint}`
-  })
+    if (fieldSchema === undefined) return unknownFieldProblem(name, Object.keys(properties))
+    const problem = problemOf(fieldSchema, value[name])
+    if (problem !== undefined) return `.${name.slice(0, 100)}${problem}`
+  }
   const missing = required.find((name) => !Object.hasOwn(value, name))
-  return problem ?? (missing === undefined ? undefined : `${path} is missing ${missing}`)
+  return missing === undefined ? undefined : ` is missing ${missing}`
+}
+
+function unknownFieldProblem(name: string, names: readonly string[]): string {
+  const near = nearestWord(name, names)
+  const hint =
+    near === undefined
+      ? `valid fields: ${names.length > 0 ? names.join(', ') : 'none'}`
+      : `use ${near}`
+  return ` has no field ${JSON.stringify(name.slice(0, 100))}: ${hint}`
 }
 
 function hasType({ type, enum: values, minimum, maximum }: Schema, value: unknown): boolean {
@@ -170,17 +187,6 @@ export function queryObject(
     return [name, raw]
   }
   return Object.fromEntries(Array.from(parameters, typed))
-}
-
-function firstProblem<T>(
-  items: readonly T[],
-  check: (item: T, index: number) => string | undefined,
-): string | undefined {
-  for (const [index, item] of items.entries()) {
-    const found = check(item, index)
-    if (found !== undefined) return found
-  }
-  return undefined
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -1,11 +1,12 @@
 /** Tests the output formats of `sluice consume`. */
 import { expect, test } from 'vitest'
 import { type PrintableRecord } from '../../../../src/app/operations/json-record.ts'
-import { recordPrinter } from '../../../../src/app/cli/records/record-format.ts'
+import { outputPrinter } from '../../../../src/app/cli/records/record-format.ts'
+import { printedBytes } from './printed.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const print = (format: string, record: PrintableRecord): string =>
-  new TextDecoder().decode(recordPrinter(format)(record))
+  new TextDecoder().decode(printedBytes(outputPrinter(format), record))
 const record: PrintableRecord = {
   topic: 'orders',
   partition: 2,
@@ -24,8 +25,8 @@ test('value prints the value, and an empty line for null', () => {
 test('binary values, keys and headers are printed unchanged', () => {
   const value = Uint8Array.of(255, 0, 254)
   const binary = { ...record, key: value, value, headers: [{ name: 'h', value }] }
-  expect([...recordPrinter('value')(binary)]).toEqual([255, 0, 254])
-  const printed = [...recordPrinter('{key}{value}{headers}')(binary)]
+  expect([...printedBytes(outputPrinter('value'), binary)]).toEqual([255, 0, 254])
+  const printed = [...printedBytes(outputPrinter('{key}{value}{headers}'), binary)]
   expect(printed).toEqual([255, 0, 254, 255, 0, 254, ...bytes('h='), 255, 0, 254])
 })
 
@@ -54,8 +55,8 @@ test('a template refers to fields and may contain tabs', () => {
 })
 
 test('a template with an unknown field, or with no field, is rejected', () => {
-  expect(() => recordPrinter('{valu}')).toThrow(
+  expect(() => outputPrinter('{valu}')).toThrow(
     /--format takes value, json, jsonl, csv or a template/,
   )
-  expect(() => recordPrinter('jsno')).toThrow(/not 'jsno'/)
+  expect(() => outputPrinter('jsno')).toThrow(/not 'jsno'/)
 })

@@ -123,7 +123,8 @@ async function recordsOf(
   ]
   const seen: (readonly [number, string])[] = []
   const input = new RecordInput(options)
-  for await (const one of input.read(files, new AbortController().signal)) seen.push(shown(one))
+  for await (const batch of input.read(files, new AbortController().signal))
+    seen.push(...Array.from(batch, shown))
   return seen
 }
 
@@ -132,9 +133,12 @@ test('a key separator may be an escape sequence, and a line without it fails', a
   writeFileSync(file, 'ann\ttea\nbob;jam\n')
   const input = new RecordInput({ format: 'lines', keySeparator: '\\t' })
   const records: unknown[] = []
-  for await (const { record } of input.read([file], new AbortController().signal))
-    records.push(record)
-  expect(records).toMatchObject([{ key: Buffer.from('ann') }, { code: 'INVALID_RECORD' }])
+  for await (const batch of input.read([file], new AbortController().signal))
+    for (const { record } of batch) records.push(record)
+  expect(records).toMatchObject([
+    { key: new TextEncoder().encode('ann') },
+    { code: 'INVALID_RECORD' },
+  ])
   expect(() => new RecordInput({ format: 'lines', keySeparator: '' })).toThrow('at least one')
   expect(() => new RecordInput({ format: 'json', keySeparator: ':' })).toThrow('--format lines')
 })

@@ -10,6 +10,7 @@ import {
   type RowInputOptions,
 } from '../../../../src/app/cli/records/rows/row-options.ts'
 import { csvPrinter } from '../../../../src/app/cli/records/rows/row-output.ts'
+import { printedBytes } from './printed.ts'
 
 type Options = Partial<RowInputOptions> & { readonly encoding?: string }
 
@@ -214,7 +215,7 @@ test('a JSON line is the value unchanged, and its key keeps every digit', async 
 
 function printed(values: readonly (string | undefined)[], options: CsvOptions = {}): string[][] {
   const print = csvPrinter(options)
-  const lines = values.flatMap((value, offset) => {
+  const lines = values.map((value, offset) => {
     const record = {
       topic: 't',
       partition: 0,
@@ -223,8 +224,11 @@ function printed(values: readonly (string | undefined)[], options: CsvOptions = 
       key: Buffer.from('=k'),
       headers: [],
     }
-    const line = print({ ...record, value: value === undefined ? value : Buffer.from(value) })
-    return line === undefined ? [] : Buffer.from(line).toString()
+    const line = printedBytes(print, {
+      ...record,
+      value: value === undefined ? value : Buffer.from(value),
+    })
+    return line.toString()
   })
   return parse(lines.join('\n'), { delimiter: options.delimiter ?? ',' })
 }

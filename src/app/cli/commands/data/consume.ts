@@ -1,6 +1,5 @@
 /** `sluice consume`: prints the records of a topic on stdout, one per line. */
-import { once } from 'node:events'
-import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as pause } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { type Client } from '../../../sdk/client.ts'
 import { type RecordBatch } from '../../../../client/consumer/consumed-record.ts'
@@ -13,15 +12,14 @@ import {
   type ConsumeRange,
   parseRange,
 } from '../../records/consume-plan.ts'
+import { type PrintableRecord } from '../../../operations/json-record.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { checkLogicalTypes, outputPrinter, schemaLines } from '../../records/record-format.ts'
 import { leaderlessError, watchLeaders } from '../../records/leaderless-partitions.ts'
 import { type CsvOptions, formulaModes } from '../../records/rows/row-options.ts'
-import { type OutputPrinter } from '../../records/rows/row-output.ts'
+import { RecordOutput } from '../../records/record-output.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
-import { escapeControlBytes } from '../../terminal-escape.ts'
-import { type SchemaLines } from '../../records/schema-lines.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { cliFeatures } from '../../../../features/cli.ts'
 
@@ -39,18 +37,12 @@ interface ConsumeOptions extends RangeOptions, CsvOptions {
 interface ConsumeRun extends ConsumePlan, Pick<ConsumeRange, 'isolation' | 'isFollowed'> {
   readonly topic: string
   readonly countMax: number
-  readonly print: OutputPrinter
-  readonly schemas?: SchemaLines | undefined
+  readonly output: RecordOutput
   /** Aborted by Ctrl-C, or when --timeout expires. */
   readonly signal: AbortSignal
 }
 
 type BytesBatch = RecordBatch<Uint8Array, Uint8Array | undefined>
-
-const lineFeed = Uint8Array.of(0x0a)
-
-/** Output is flushed at this size, because a template can expand a megabyte of records into a gigabyte of text. */
-const bufferBytesMax = 1_048_576
 
 const help = `
 Without --follow, --until or --max, the command reads from the earliest offset to the current end.
@@ -134,10 +126,8 @@ const pollIntervalMs = 50
 
 async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
-  const printer = outputPrinter(format, options)
+  const output = new RecordOutput(outputPrinter(format, options), options)
   checkLogicalTypes(format, options)
-  let schemas: SchemaLines | undefined
-  const isEscaped = process.stdout.isTTY && options.raw !== true
   const countMax =
     options.max === undefined ? Infinity : parseInteger(options.max, { what: '--max', min: 0 })
   const range = parseRange(options, shell)
@@ -145,12 +135,6 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
   const { timeoutMs = Infinity } = shell.options
   const timeout = timeoutMs === Infinity ? undefined : AbortSignal.timeout(timeoutMs)
   const signal = timeout === undefined ? shell.signal : AbortSignal.any([shell.signal, timeout])
-  let count = 0
-  const counted: OutputPrinter = (record) => {
-    count += 1
-    const printed = printer(record, schemas)
-    return isEscaped && printed !== undefined ? escapeControlBytes(printed) : printed
-  }
   if (range.mayWait) shell.abortOnClosedPipe()
   try {
     await withClientInRack(shell, options.rack, async (client) => {
@@ -159,14 +143,13 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
         planConsume(client, shell, { ...range, topic, signal }),
       )
       if (options.schemas)
-        schemas = await schemaLines(format, {
+        output.schemas = await schemaLines(format, {
           client,
           shell,
           topic,
           logicalTypes: options.logicalTypes,
         })
-      const printing = { countMax, print: counted, schemas }
-      await read(client, shell, { ...range, ...plan, ...printing, topic, signal })
+      await read(client, shell, { ...range, ...plan, countMax, output, topic, signal })
       if (plan.missing.length > 0)
         throw leaderlessError(topic, plan.missing, 'so its records are missing from the output')
     })
@@ -174,7 +157,7 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
     if (timeout?.aborted === true)
       throw new CommandError(
         'TIMED_OUT',
-        `Timed out after ${count} records. Increase --timeout to wait longer.`,
+        `Timed out after ${output.count} records. Increase --timeout to wait longer.`,
       )
     if (!shell.signal.aborted) throw cause
     process.exitCode = shell.endedStatus
@@ -182,10 +165,9 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
 }
 
 async function read(client: Client, shell: Shell, run: ConsumeRun): Promise<void> {
-  const { topic, subscribe, ends, countMax, isolation, signal } = run
+  const { topic, subscribe, ends, countMax, isolation, output, signal } = run
   if (ends.size === 0 || countMax === 0) return
   await using consumer = client.consumer({ isolation, from: 'earliest' })
-  let count = 0
   let lastBatchAtMs = performance.now()
   const over = new AbortController()
   const watching = watchLeaders(client, topic, {
@@ -203,9 +185,9 @@ async function read(client: Client, shell: Shell, run: ConsumeRun): Promise<void
     for await (const batch of consumer.batches(topic, where)) {
       progress.isPrinting = true
       lastBatchAtMs = performance.now()
-      count += await printBatch(batch, run, countMax - count)
+      await printBatch(batch, run)
       if (batch.nextOffset >= endOffsetOf(run, batch)) ends.delete(batch.partition)
-      if (ends.size === 0 || count >= countMax) return
+      if (ends.size === 0 || output.count >= countMax) return
       progress.isPrinting = false
     }
   } catch (cause) {
@@ -239,33 +221,46 @@ async function stopAtEndOffsets(
   }
 }
 
-/** Prints up to `countMax` records that lie before the partition's end offset, and returns their number. */
-async function printBatch(batch: BytesBatch, run: ConsumeRun, countMax: number): Promise<number> {
+/** Prints the records that lie before the partition's end offset. */
+async function printBatch(batch: BytesBatch, run: ConsumeRun): Promise<void> {
+  const { output, signal } = run
+  const records = batch[Symbol.iterator]()
   const end = endOffsetOf(run, batch)
-  let pieces: Uint8Array[] = []
-  let bufferedBytes = 0
-  let count = 0
-  for (const record of batch) {
-    if (record.offset >= end || count >= countMax || run.signal.aborted) break
-    if (run.schemas?.needsSchemas(record) === true) await run.schemas.loadSchemas(record)
-    const printed = run.print(record)
-    count += 1
-    if (printed === undefined) continue
-    pieces.push(printed, lineFeed)
-    bufferedBytes += printed.length + 1
-    if (bufferedBytes < bufferBytesMax) continue
-    await write(pieces)
-    pieces = []
-    bufferedBytes = 0
+  try {
+    for (
+      let stop = addRecords(records, end, run);
+      stop !== 'end';
+      stop = addRecords(records, end, run)
+    ) {
+      if (stop === 'full') await output.flush()
+      else {
+        await output.schemas?.loadSchemas(stop)
+        output.add(stop)
+      }
+      if (signal.aborted) break
+    }
+  } finally {
+    await output.flush()
   }
-  if (bufferedBytes > 0) await write(pieces)
-  return count
 }
 
-async function write(pieces: readonly Uint8Array[]): Promise<void> {
-  const isBelowLimit = process.stdout.write(Buffer.concat(pieces))
-  // Either way the event loop gets a turn, so that a signal can stop the command between two writes.
-  await (isBelowLimit ? nextTurn() : once(process.stdout, 'drain'))
+/**
+ * Adds records to the output until one needs an `await`. Returns a record whose schemas must be loaded first. V8
+ * optimizes this loop much sooner than one in an async function.
+ */
+function addRecords(
+  records: Iterator<PrintableRecord>,
+  end: number,
+  { output, countMax }: ConsumeRun,
+): PrintableRecord | 'full' | 'end' {
+  const { schemas } = output
+  while (!output.isFull) {
+    const next = records.next()
+    if (next.done === true || next.value.offset >= end || output.count >= countMax) return 'end'
+    if (schemas?.needsSchemas(next.value) === true) return next.value
+    output.add(next.value)
+  }
+  return 'full'
 }
 
 /** The exclusive end offset of the batch's partition. A partition that was added during --follow has no end. */

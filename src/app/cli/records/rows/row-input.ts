@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { counted } from '../../../../base/counted.ts'
 import { textOf, utf8 } from '../../../../base/bytes.ts'
+import { shortLivedUtf8 } from '../../../../base/short-lived-bytes.ts'
 import { withSortedFields } from '../../../../base/json-key.ts'
 import { loneSurrogateMessage } from '../../../../base/well-formed.ts'
 import {
@@ -22,18 +23,21 @@ import { lineBatches } from '../record-lines.ts'
 import { type SchemaLinesDeps } from '../schema-lines.ts'
 import { csvError, type CsvSettings, notUtf8 } from './csv-layout.ts'
 import { type Cells, type NamedRow, openCsv } from './csv-reader.ts'
+import { hasName, JsonScanner } from './json-scanner.ts'
 import { fieldOf, invalidRow, plainTextOf, timestampOf, typedCell } from './row-fields.ts'
 import { columnsOf, delimiterOf, type RowInputOptions } from './row-options.ts'
 import { type RowSchema, type CellType, cellTypes } from '../../../operations/record-schemas.ts'
 import { recordSchemas } from '../../../../features/admin.ts'
 
-interface LineRecord {
+export interface LineRecord {
   readonly line: number
   readonly record: RecordToSend | SluiceError
 }
 
 /** Gives a field the type that a schema has for it. */
 type Typing = (name: string, field: Json, type: CellType | undefined) => Json
+
+const untyped: Typing = (_, field) => field
 
 const lookupTimeoutMs = 30_000
 const lineBytesMax = 16 * 1024 * 1024
@@ -43,6 +47,9 @@ export class RowInput {
   readonly #options: RowInputOptions
   readonly #csv: CsvSettings
   readonly #types: ReadonlyMap<string, CellType>
+  readonly #scanner = new JsonScanner()
+  /** The top-level fields that can hold a key or a timestamp. */
+  readonly #usedFields: readonly { readonly name: string; readonly bytes: Uint8Array }[]
   #sortsKeys = false
   #keySchema: RowSchema | undefined
   #valueSchema: RowSchema | undefined
@@ -54,6 +61,8 @@ export class RowInput {
       throw new CommandError('USAGE', '--timestamp-unit needs --timestamp-field.')
     this.#options = options
     this.#types = new Map(type.map(parseType))
+    const used = [keyField, timestampField].flat().flatMap((name) => [name, ...name.split('.', 1)])
+    this.#usedFields = Array.from(new Set(used), (name) => ({ name, bytes: utf8(name) }))
     const skippedLineCount =
       skipLines === undefined
         ? undefined
@@ -147,34 +156,43 @@ export class RowInput {
       const field = isNull ? null : typed(name, cell, schema?.types.get(name))
       if (field !== null || schema?.omitsNulls !== true) row.set(name, field)
     }
-    return this.#recordOf(cells, typed, schema?.encode(row) ?? Buffer.from(printJson(row)))
+    return this.#recordOf(cells, typed, schema?.encode(row) ?? shortLivedUtf8(printJson(row)))
   }
 
   /** Returns undefined for a blank line. */
   #recordOfLine(bytes: Uint8Array | undefined): RecordToSend | undefined {
     if (bytes === undefined) throw invalidRow(`the line has more than ${lineBytesMax} bytes`)
+    const used = this.#valueSchema === undefined ? this.#usedFieldsOf(bytes) : undefined
+    if (used !== undefined) return this.#recordOf(used, untyped, bytes)
     if (!isUtf8(bytes)) throw invalidRow(notUtf8)
     const line = textOf(bytes)
     const text = line.trim()
     if (text === '') return undefined
     const row = objectOf(text)
     const value = this.#valueSchema?.encode(row) ?? (text === line ? bytes : utf8(text))
-    return this.#recordOf(row, (_, field) => field, value)
+    return this.#recordOf(row, untyped, value)
+  }
+
+  /** Parses only the fields that the options name. Returns undefined if the whole line must be parsed. */
+  #usedFieldsOf(line: Uint8Array): JsonObject | undefined {
+    const scanner = this.#scanner
+    if (!scanner.scan(line) || !scanner.isObject || scanner.hasEscapedName) return undefined
+    const row = new Map<string, Json>()
+    for (const { name, bytes } of this.#usedFields)
+      for (let index = 0; index < scanner.memberCount; index++) {
+        const member = scanner.members[index]
+        if (member !== undefined && hasName(line, member, bytes))
+          row.set(name, parseJson(textOf(line.subarray(member.valueAt, member.valueEnd))))
+      }
+    return row
   }
 
   #recordOf(row: JsonObject, typed: Typing, value: Uint8Array): RecordToSend {
     const { keyField, timestampField: time, timestampUnit } = this.#options
-    return {
-      key: keyField && this.#keyOf(keyField, row, typed),
-      value,
-      ...(time !== undefined && {
-        timestampMs: timestampOf(
-          time,
-          required('timestamp', time, fieldOf(row, time)),
-          timestampUnit,
-        ),
-      }),
-    }
+    const key = keyField && this.#keyOf(keyField, row, typed)
+    if (time === undefined) return { key, value }
+    const field = required('timestamp', time, fieldOf(row, time))
+    return { key, value, timestampMs: timestampOf(time, field, timestampUnit) }
   }
 
   /** One field is the key itself, unless the key's schema has a field of that name. Several are an object. */
@@ -185,7 +203,7 @@ export class RowInput {
         schema === undefined ? this.#valueSchema?.types.get(name) : schema.types.get(declaredAs)
       return required('key', name, typed(name, required('key', name, fieldOf(row, name)), type))
     }
-    const [first = ''] = names
+    const first = names[0] ?? ''
     const isScalar = names.length === 1 && schema?.types.has(first) !== true
     const given = isScalar
       ? partOf(first, 'value')
@@ -195,7 +213,7 @@ export class RowInput {
     if (schema !== undefined) return schema.encode(key)
     if (typeof key === 'string' && !key.isWellFormed())
       throw invalidRow(`the key field ${first} ${loneSurrogateMessage}`)
-    return utf8(plainTextOf(key))
+    return shortLivedUtf8(plainTextOf(key))
   }
 }
 

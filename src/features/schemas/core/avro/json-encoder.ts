@@ -2,7 +2,13 @@
  * Encodes JSON as Avro: the input of the CLI and the console, and the defaults in a schema. The input is untrusted and
  * can be encoded inside a broker, so every step is charged to the output's budget.
  */
-import { formatJson, isObject, type Json, JsonNumber } from '../../../../base/json-value.ts'
+import {
+  formatJson,
+  isObject,
+  type Json,
+  JsonNumber,
+  type JsonObject,
+} from '../../../../base/json-value.ts'
 import { quoted, SchemaError, StepBudget } from '../../../../base/step-budget.ts'
 import { AvroOutput } from './binary.ts'
 import { parseDecimal, unscaledAt } from '../../../../base/decimal.ts'
@@ -65,8 +71,9 @@ export function looksLikeNumber(text: string): boolean {
 /** The shortest text that identifies a float or double. */
 export function realText(type: AvroType, value: number): string {
   if (Object.is(value, -0)) return '-0'
+  if (type.type !== 'float') return String(value)
   const short = Number(value.toPrecision(7)) // the float 0.1 would print as 0.10000000149011612
-  return String(type.type === 'float' && Math.fround(short) === value ? short : value)
+  return String(Math.fround(short) === value ? short : value)
 }
 
 export function jsonMismatchError(
@@ -105,7 +112,7 @@ function modelOf(form: JsonForm): EncoderModel {
     guard: (encode) => (value, output) =>
       output.budget === undefined
         ? encode(value, output)
-        : output.budget.descend(() => encode(value, output)),
+        : output.budget.descendInto(encode, value, output),
   }
 }
 
@@ -167,27 +174,31 @@ function recordEncoder(
   form: JsonForm,
 ): Encoder {
   const names = new Set(type.fields.map(({ name }) => name))
+  const fields = type.fields.map((field) => ({ field, encode: encoderOf(field.schema) }))
   return (value, output) => {
     const json = value as Json
     if (!isObject(json)) return mismatchAt(value, type)
     output.budget?.spend(json.size >> 4)
-    const unknownField = isDefault(form) ? undefined : json.keys().find((key) => !names.has(key))
+    const unknownField = isDefault(form) ? undefined : keyOutside(json, names)
     if (unknownField !== undefined)
       return mismatchAt(
         value,
         type,
         `has ${quoted(unknownField)}, which is not a field of ${type.name}`,
       )
-    for (const field of type.fields) {
+    for (const { field, encode } of fields) {
       const item = json.get(field.name)
       const mismatch =
-        item === undefined
-          ? encodeDefault(field, output, form)
-          : encoderOf(field.schema)(item, output)
+        item === undefined ? encodeDefault(field, output, form) : encode(item, output)
       if (mismatch !== undefined) return inside(field.name, mismatch)
     }
     return undefined
   }
+}
+
+function keyOutside(json: JsonObject, names: ReadonlySet<string>): string | undefined {
+  for (const key of json.keys()) if (!names.has(key)) return key
+  return undefined
 }
 
 function encodeDefault(

@@ -29,14 +29,19 @@ export interface AvroJson {
     bytes: Uint8Array,
     budget?: StepBudget,
   ) => { readonly json: Json; readonly rawDecimals: boolean }
+  /** The next call may overwrite the result. */
   readonly write: (json: Json, rawDecimals?: boolean) => Uint8Array
 }
+
+/** The first and the largest size of the buffer that `write` reuses. */
+const [blockBytes, keptBytesMax] = [256, 65_536]
 
 /** With `logicalTypes`, a decimal is a number, and a date, time, timestamp or UUID is a string. */
 export function avroJson(schema: AvroType, logicalTypes: boolean): AvroJson {
   const form = logicalTypes ? 'logical' : 'underlying'
   const seen = { rawDecimals: false }
   const decode = avroDecoder(schema, schema, modelOf(form, seen))
+  let block: Uint8Array = new Uint8Array(blockBytes)
   return {
     read: (bytes, budget = new StepBudget()) => {
       seen.rawDecimals = false
@@ -50,8 +55,10 @@ export function avroJson(schema: AvroType, logicalTypes: boolean): AvroJson {
     },
     write: (json, rawDecimals = false) => {
       const output = new AvroOutput(new StepBudget())
+      output.block = block
       const mismatch = jsonEncoder(schema, rawDecimals ? 'raw' : form)(json, output)
       if (mismatch !== undefined) throw jsonMismatchError(mismatch, rawDecimals ? 'raw' : form)
+      if (output.block.length <= keptBytesMax) block = output.block
       return output.written()
     },
   }
@@ -77,8 +84,11 @@ function modelOf(form: JsonForm, seen: { rawDecimals: boolean }): DecoderModel {
       if (isDecimal(type) && looksLikeNumber(json)) seen.rawDecimals = true
       return type.type === 'enum' ? charged(json, input) : json
     },
-    record: (_, steps) => (input) =>
-      new Map(steps.map(({ name = '', decode }) => [charged(name, input), decode(input)])),
+    record: (_, steps) => (input) => {
+      const fields = new Map<string, unknown>()
+      for (const { name = '', decode } of steps) fields.set(charged(name, input), decode(input))
+      return fields
+    },
     branch: (type, branch, decode) => {
       const names = branchNames.get(type) ?? new Set(type.branches.map(branchName))
       branchNames.set(type, names)
@@ -86,7 +96,9 @@ function modelOf(form: JsonForm, seen: { rawDecimals: boolean }): DecoderModel {
     },
     mapOf: (entries) => new Map(entries),
     guard: (decode) => (input) =>
-      input.budget === undefined ? decode(input) : input.budget.descend(() => decode(input)),
+      input.budget === undefined
+        ? decode(input)
+        : input.budget.descendInto(decode, input, undefined),
   }
 }
 
@@ -100,6 +112,7 @@ function jsonOf(type: AvroType, datum: Datum): Json {
   if (typeof datum === 'bigint') return new JsonNumber(String(datum))
   if (typeof datum === 'number')
     return Number.isFinite(datum) ? new JsonNumber(realText(type, datum)) : String(datum)
+  if (typeof datum === 'string') return datum
   if (isBytes(datum)) return Array.from(datum, (byte) => String.fromCharCode(byte)).join('')
   return typeof datum === 'object' ? null : datum
 }
