@@ -1,5 +1,5 @@
 /** Reads the CPU time and the memory of a process from Linux's /proc. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 
 const clockTicksPerSecond = 100
 
@@ -11,6 +11,17 @@ export function cpuSeconds(pids: readonly (number | string)[]): number {
 /** Total CPU seconds of this process's children that have exited, and of their children. */
 export function exitedChildrenSeconds(): number {
   return statSeconds('self', 13)
+}
+
+/** Total CPU seconds of a process's children, whether they run or have exited. */
+export function childrenSeconds(pid: number): number {
+  try {
+    return cpuSeconds(childrenOf(pid)) + statSeconds(pid, 13)
+  } catch (error) {
+    // A child that has exited meanwhile is in the second term of the next attempt.
+    if (!existsSync(`/proc/${pid}`)) throw error
+    return childrenSeconds(pid)
+  }
 }
 
 /** The sum of a user time in `stat` and the system time that follows it. */

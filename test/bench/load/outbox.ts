@@ -13,7 +13,7 @@ import {
   runPostgresSource,
   type RunSql,
 } from '../../../src/features/postgres/sdk/index.ts'
-import { childrenOf } from '../proc.ts'
+import { childrenSeconds } from '../proc.ts'
 import { Window } from './window.ts'
 
 export interface OutboxSpec {
@@ -117,15 +117,14 @@ for (let index = 0; index < connectionCount; index++) send(add).catch(fail)
 await nextBatch()
 await pause(spec.warmUpSeconds * 1000)
 const before = await nextBatch()
-const window = new Window([
-  ...childrenOf(spec.postmasterPid),
-  ...('pids' in queue ? queue.pids : []),
-])
+const window = new Window('pids' in queue ? queue.pids : [])
+const postgresBefore = childrenSeconds(spec.postmasterPid)
 await pause(spec.seconds * 1000)
 const count = (await nextBatch()) - before
 const { recordsPerSecond, clientCpuSeconds, brokerCpuSeconds } = window.end(count)
+const postgresSeconds = childrenSeconds(spec.postmasterPid) - postgresBefore
 const result: OutboxResult = {
   jobsPerSecond: recordsPerSecond,
-  cpuMicros: ((clientCpuSeconds + brokerCpuSeconds) * 1e6) / count,
+  cpuMicros: ((clientCpuSeconds + brokerCpuSeconds + postgresSeconds) * 1e6) / count,
 }
 process.stdout.write(`${JSON.stringify(result)}\n`, () => process.exit()) // The workers would keep the process alive.
