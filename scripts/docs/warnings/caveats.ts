@@ -83,6 +83,11 @@ export const caveats: readonly Caveat[] = [
     /fastest partition closes the windows/,
     "With `time: 'stream-time'`, the fastest partition makes the records of others late.",
   ),
+  caveat(
+    'requested',
+    /onFailure can return 'skip'/,
+    'A worker whose `onFailure` returns `skip` discards the job.',
+  ),
   caveat('requested', /Set graceMs to/, 'Records beyond `graceMs` are late.'),
   caveat(
     'requested',
@@ -153,6 +158,11 @@ export const caveats: readonly Caveat[] = [
     'outside',
     /[Ss]ide effects outside Sluice|also send a duplicate/,
     'Effects outside Sluice are not part of a transaction, and can repeat.',
+  ),
+  caveat(
+    'outside',
+    /lock the entity's row/,
+    'The rows that overlapping PostgreSQL transactions add to an outbox have no order among them.',
   ),
   caveat('outside', /[Nn]ot detected/, 'Streams cannot detect an edit inside a function.'),
   caveat(

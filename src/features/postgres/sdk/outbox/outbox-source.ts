@@ -39,8 +39,8 @@ interface Suspect {
 }
 
 const batchRowsMax = 1000
-/** A transaction costs the same few syncs for one row as for many, so the rows of this time share one. */
-const pollMs = 50
+/** A transaction costs the same few syncs for one row as for many, so a busy outbox is read less often. */
+const pollMs = { min: 50, perRow: 1, max: 200 }
 const sweepPauseMs = 1000
 /** Rows that keep failing take at most one part in this many of the source's time. */
 const sweepShare = 10
@@ -143,7 +143,8 @@ class Relay {
         ? Math.min(batchRowsMax, 2 * pass.rowsMax)
         : Math.max(1, Math.min(suspect.index, Math.floor(ready.length / 2)))
     if (pass.afterSeq === undefined) {
-      pass.dueAtMs = isDrained ? startedAtMs + pollMs : 0
+      const intervalMs = Math.min(pollMs.max, pollMs.min + pollMs.perRow * rows.length)
+      pass.dueAtMs = isDrained ? startedAtMs + intervalMs : 0
       return
     }
     if (isDecided) pass.afterSeq = rows.at(-1)?.seq ?? '0'

@@ -25,10 +25,20 @@ const optionNames = [
   'deduplicationId',
   'ifPending',
   'debounceMsMax',
-] as const
+] satisfies (keyof OutboxJobOptions)[]
 
 /** Options of a job in an outbox. A `delayMs` counts from the call, on the database's clock. */
-export type OutboxJobOptions = Pick<AddJobOptions, (typeof optionNames)[number]>
+export type OutboxJobOptions = Pick<
+  AddJobOptions,
+  | 'priority'
+  | 'delayMs'
+  | 'deliverAtMs'
+  | 'ttlMs'
+  | 'uniqueId'
+  | 'deduplicationId'
+  | 'ifPending'
+  | 'debounceMsMax'
+>
 
 /** A job as an outbox stores it, so its field names are a format. */
 export interface EncodedJob {
