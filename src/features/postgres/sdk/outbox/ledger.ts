@@ -21,6 +21,8 @@ interface LedgerEntry {
 }
 
 const replayRowsMax = 10_000
+/** The open transaction of a source that has died hides all later jobs of its partitions for this long. */
+const transactionTimeoutMs = 15_000
 
 export class Ledger implements AsyncDisposable {
   readonly #client: Client
@@ -41,6 +43,7 @@ export class Ledger implements AsyncDisposable {
     this.#topic = ledgerTopic(name)
     this.#producer = client.producer({
       transactionalId: connectorTopic(name, 'source'),
+      transactionTimeoutMs,
       lingerMs: 0,
     })
   }
