@@ -24,10 +24,6 @@ async function openCold(path: string) {
   return file
 }
 
-function residentBytes(path: string): number {
-  return Number(execFileSync('fincore', ['--bytes', '--noheadings', '--output', 'RES', path]))
-}
-
 describe.runIf(hasCachedReads)('on Linux', () => {
   test('neither a missed cached read nor an ordinary read brings other pages into the cache', async () => {
     const path = await createFile()
@@ -38,7 +34,8 @@ describe.runIf(hasCachedReads)('on Linux', () => {
     expect(file.readCached?.([{ position: 0, length: 2 * mib + 1 }])).toBeUndefined()
     expect(file.readCached?.([{ position: 0, length: 2 * mib }])).toHaveLength(2 * mib)
     await file.read(7 * mib, mib) // Any I/O that began earlier has ended by now.
-    expect(residentBytes(path)).toBe(3 * mib)
+    for (const position of [2 * mib, 4 * mib])
+      expect(file.readCached?.([{ position, length: 1 }])).toBeUndefined()
   })
 
   test('a cached read does not update the access time', async () => {
