@@ -86,7 +86,7 @@ export class FlowAdmin {
     return position && this.#lookups.describe(queueOf(topic), position, deadline)
   }
 
-  /** Resolves once no job of the cancelled part of the flow can start any more. */
+  /** Resolves once the cancelled jobs have left their queues. One that a worker has prefetched may still start. */
   async cancel(query: FlowJobQuery, state?: JobState): Promise<CancelledJob> {
     const { id: jobId, deadline } = query
     const { clock } = this.#cluster.ports

@@ -83,6 +83,9 @@ export class FlowJob {
     if (!(job instanceof FlowJob))
       return rejectOption('a child must be the result of queue.job(value), such as pages.job(page)')
     const { children, chain = [], optional } = job.#options
+    // The earlier jobs are its descendants, so their failure would be ignored too.
+    if (optional === true && earlier.length > 0)
+      rejectOption('only the first job of a chain can be optional: catch the error in its handler')
     const chains = [earlier, chain].filter(({ length }) => length > 0)
     const isParent = chains.length > 0 || (children ?? job.#options.chain) !== undefined
     return { encode: job.#encode, isOptional: optional === true, isParent, chains, children }

@@ -179,8 +179,11 @@ export class FlowGraph implements FlowHooks {
   observe(ref: string, position: TicketPosition, seen: JobDescription | undefined): void {
     const job = this.#jobAt(ref, position)
     if (job === undefined) return
-    const { state, attempts, lastError, result, successor } = seen ?? {}
-    if (state === 'completed') {
+    const { state, attempts, lastError, result, successor, isInferred } = seen ?? {}
+    // A record that was deleted before it ran also looks completed.
+    const isLost =
+      state === 'completed' ? isInferred === true : state === 'unknown' && successor === undefined
+    if (state === 'completed' && !isLost) {
       job.bytes = result
       this.table.charge(result?.length)
       this.complete(ref, job, { attempts })
@@ -189,8 +192,8 @@ export class FlowGraph implements FlowHooks {
       this.cancel(ref, job)
     } else if (state === undefined)
       this.fail(ref, job, { error: `the topic ${job.topic} was deleted` })
-    else if (state === 'dead' || (state === 'unknown' && successor === undefined)) {
-      const lost = `its record left ${job.topic} without an outcome, as after a reset of offsets`
+    else if (state === 'dead' || isLost) {
+      const lost = `its record left ${job.topic} without an outcome, as after a deletion of records or a reset of offsets`
       this.fail(ref, job, { attempts, error: lastError ?? lost })
     }
   }

@@ -213,3 +213,33 @@ test('every call needs its ACLs on each queue of the flow', async () => {
     { settings },
   )
 })
+
+test('only the first job of a chain can be optional', async () => {
+  const queue = await on.open()
+  const optional = queue.job('notify', { optional: true })
+  await expect(queue.add('ship', { chain: [queue.job('charge'), optional] })).rejects.toThrow(
+    'only the first job of a chain can be optional',
+  )
+  const job = await queue.add('ship', { chain: [optional, queue.job('charge')] })
+  expect(await statesOf(queue, job.id)).toHaveLength(3)
+})
+
+test('a child whose record is deleted before it has run fails its parent', async () => {
+  const parents = await on.open()
+  const children = await on.client.jobs('deleted-records', { results: true, partitions: 1 })
+  const runPlainJob = async (): Promise<void> => {
+    await using _worker = children.work(() => 'done')
+    await (await children.add('plain')).result()
+  }
+  await runPlainJob()
+  await using _parents = parents.work(() => 'ran')
+  const parent = await parents.add('p', { children: [children.job('c')] })
+  await on.cluster.advance(3000)
+  const ends = await on.client.admin.listOffsets(children.name, { type: 'latest' })
+  await on.client.admin.deleteRecords(
+    children.name,
+    ends.map(({ partition, offset }) => ({ partition, before: offset })),
+  )
+  await runPlainJob()
+  await expect(parent.result()).rejects.toThrow('without an outcome')
+})
