@@ -314,6 +314,8 @@ class Run {
     this.#crashedAtMs = this.#nowMs()
     for (const attempt of worker.attempts.filter(({ endMs }) => endMs === Infinity))
       Object.assign(attempt, { endMs: this.#crashedAtMs, succeeds: false })
+    // A client that keeps retrying would prevent the testkit from skipping idle time.
+    worker.close().catch(() => undefined)
     await this.#startWorker()
     // Its last fetches may still acquire jobs.
     await this.#on.cluster.advance(prefetchMs)
