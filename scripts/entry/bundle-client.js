@@ -122,10 +122,11 @@ export async function bundleClient(entries, library) {
     exported.set(entry.source, output.find(({ name }) => name in main).exports)
     modules.push(...output.flatMap(({ moduleIds }) => moduleIds))
   }
-  return { exported, imported: [...imported].sort(), notices: noticesOf(modules) }
+  return { exported, imported: [...imported].sort(), notices: noticesOf('sluice-client', modules) }
 }
 
-function noticesOf(modules) {
+/** The licenses of the packages that these modules belong to. */
+export function noticesOf(bundleName, modules) {
   const directories = modules.flatMap(
     (id) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? [],
   )
@@ -136,5 +137,5 @@ function noticesOf(modules) {
     if (files.length === 0) throw new Error(`${name} has no license file, so it cannot be bundled.`)
     return [`===== ${name} ${version} (${license}) =====`, ...files.map(read)].join('\n\n')
   })
-  return `${['sluice-client contains code of the following packages.', ...notices].join('\n\n')}\n`
+  return `${[`${bundleName} contains code of the following packages.`, ...notices].join('\n\n')}\n`
 }

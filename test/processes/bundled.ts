@@ -10,6 +10,9 @@ const root = new URL('../../', import.meta.url)
 /** The path of the `sluice` command, which exists once `setup` has run. */
 export const command = fileURLToPath(new URL('dist/app/cli/main.js', root))
 
+/** The module behind `command` that has every command, and runs one each time it is loaded. */
+export const reloadable = fileURLToPath(new URL('dist/app/cli/commands.js', root))
+
 /** The path of the server's entry point, for `LocalCluster`. */
 export const server = fileURLToPath(new URL('dist/app/server/main.js', root))
 

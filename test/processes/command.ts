@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { command } from './bundled.ts'
+import { command, reloadable } from './bundled.ts'
 import type { CommandRequest, HostMessage } from './command-host.ts'
 
 const compileCacheEnv = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache') }
@@ -93,7 +93,7 @@ export async function sluice(
 
 /** Starts a process for the pool. It does not keep the test process alive, and exits with it. */
 function startHost(): ChildProcess {
-  const host = fork(fileURLToPath(new URL('command-host.ts', import.meta.url)), [command], {
+  const host = fork(fileURLToPath(new URL('command-host.ts', import.meta.url)), [reloadable], {
     execArgv: [],
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     serialization: 'advanced',

@@ -4,6 +4,7 @@
  */
 import { CommanderError } from 'commander'
 import { packageVersion } from '../../host/system/package-version.ts'
+import { commandNameOf } from './command-name.ts'
 import { commands as described } from './command-table.ts'
 import { clientVariables, optionVariables } from '../config/client-variables.ts'
 import { CommandError, describeFailure, exitStatus } from '../operations/failure.ts'
@@ -62,15 +63,6 @@ async function run(argv: readonly string[]): Promise<void> {
   } catch (cause) {
     fail(cause, isJson)
   }
-}
-
-/** The first argument that is neither an option nor an option's value. */
-function commandNameOf(argv: readonly string[]): string | undefined {
-  const withValue = new Set([
-    ...['--bootstrap', '--timeout', '--tls-ca', '--tls-cert', '--tls-key'],
-    ...['--user', '--password-file', '--token-file'],
-  ])
-  return argv.find((word, index) => !word.startsWith('-') && !withValue.has(argv[index - 1] ?? ''))
 }
 
 function fail(cause: unknown, isJson: boolean): void {
