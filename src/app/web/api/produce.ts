@@ -44,6 +44,7 @@ export async function planProduce({
     'logical-types': write.usesLogicalTypes,
   })
   // Only a dry run is read before the write, so other requests do not wait for the registry.
+  // @warning none: Passes on those of `schemaWarnings`.
   const warnings = request.query.has('dryRun')
     ? await schemaWarnings(access, name, write.rawSides)
     : []
