@@ -3,6 +3,10 @@ import { expect, test } from 'vitest'
 import { shortLivedBytesOf } from '../../../src/base/short-lived-bytes.ts'
 import { serde } from '../../../src/client/serde.ts'
 
+test('the first text of a process may be empty', () => {
+  expect(shortLivedBytesOf(serde.string, '')).toEqual(new Uint8Array(0))
+})
+
 test('texts of any length and script keep their bytes while later ones are written', () => {
   const texts = Array.from(
     { length: 300 },
