@@ -55,7 +55,7 @@ const cli = (ours: string, theirs: string): InterfaceCase => ({
   format: theirs.includes('avro') ? 'avro' : 'json',
   ours: `sluice ${ours}`,
   theirs,
-  goal: theirs.startsWith('kcat') ? 1 / 2 : 2 / 3,
+  goal: theirs.startsWith('kcat') ? 0.5 : 0.67,
 })
 
 const kcat = 'kcat -b $SLUICE_BOOTSTRAP -t $topic'
