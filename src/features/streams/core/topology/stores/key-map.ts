@@ -9,7 +9,8 @@ export type KeyId = string | number
 /** A slot has a hash, a key and a value. They are adjacent, so that one memory read fetches them all. */
 const slotLength = 3
 const slotCountMin = 8
-const loadMax = 3 / 4
+/** The map doubles when this share of its slots is in use. */
+const growthLoad = 3 / 4
 
 /** Uses linear probing. Keys are equal as in `Map`. Entries are not removed: a cache replaces its whole map. */
 export class KeyMap<V> {
@@ -34,7 +35,7 @@ export class KeyMap<V> {
     if (slots[at] !== undefined) return
     slots[at] = hash
     slots[at + 1] = key
-    if (++this.#size > loadMax * this.#mask) this.#grow()
+    if (++this.#size > growthLoad * this.#mask) this.#grow()
   }
 
   /** Returns the index of the key's slot, or of the free one that it would get. */
