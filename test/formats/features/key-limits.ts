@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Context, dayMs, type Feature, waitUntil } from '../feature.ts'
 
 const openLimited = async ({ client }: Context) =>
-  client.jobs<string>('limited', {
+  client.jobs<string>('limited-per-key', {
     keyBy: (value) => value.slice(0, 3),
     keyRateLimit: { max: 1, intervalMs: dayMs },
     partitions: 1,
