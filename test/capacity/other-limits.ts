@@ -32,7 +32,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   // `unit/protocol/listener/connection-quotas.test.ts` uses and releases each of these ten times.
   connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
   // `unit/log/broker/fetch-watch.test.ts` fills and drains this.
-  watches: ['log/broker/handlers/fetch-watch.ts#keptPartitionCountMax'],
+  watches: ['log/broker/handlers/kept-watches.ts#keptPartitionCountMax'],
   // `unit/log/broker/pending-deletions.test.ts` fills and drains this.
   deletions: ['log/broker/pending-deletions.ts#nameCountMax'],
   // `unit/features/queues/core/coordinator/evicted-backoffs.test.ts` fills and drains this.

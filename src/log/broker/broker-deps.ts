@@ -29,7 +29,7 @@ import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts
 import { type Quorum } from '../../cluster/raft/raft-driver.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { SteadyTime } from '../../runtime/steady-time.ts'
-import { KeptWatches } from './handlers/fetch-watch.ts'
+import { KeptWatches } from './handlers/kept-watches.ts'
 import { TimerWheel } from '../../runtime/timer-wheel.ts'
 import { type HungOperation } from '../../runtime/disk-hang.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'

@@ -15,17 +15,11 @@ import {
 } from '../../../cluster/metadata/core/image/image.ts'
 import { canCompleteFetch } from '../../partitions/core/delayed-operations.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type Clock } from '../../../ports/clock.ts'
-import { type TimerWheel } from '../../../runtime/timer-wheel.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { isFollowerRead, readLimit, type IdlePartitions } from './fetch-reads.ts'
 
 /** How long a partition stays idle. Not every change is announced, such as that of the log start offset. */
 const idleMsMax = 100
-/** How long a watch is kept between requests. */
-const keptMsMax = 5000
-/** The partitions of all watches that a broker keeps between requests. */
-const keptPartitionCountMax = 50_000
 
 /** The state of a partition at the start of its last read. A wait ends when it has changed since. */
 interface Seen {
@@ -218,48 +212,4 @@ function isSamePosition(left: PartitionFetch, right: PartitionFetch): boolean {
     left.leaderEpoch === right.leaderEpoch &&
     left.knownStartOffset === right.knownStartOffset
   )
-}
-
-/** The watch of the last fetch on each of a broker's connections. */
-export class KeptWatches {
-  readonly #clock: Clock
-  readonly #wheel: TimerWheel
-  /** A watch that is in use leaves its key, because a map that deletes and adds keys reallocates its table. */
-  readonly #byPeer = new Map<string, FetchWatch | undefined>()
-  #partitionCount = 0
-
-  constructor(clock: Clock, wheel: TimerWheel) {
-    this.#clock = clock
-    this.#wheel = wheel
-  }
-
-  /** Returns the peer's watch if it suits the request. Pass it to `keep` afterwards. */
-  take(peer: string, request: FetchRequest): FetchWatch | undefined {
-    const watch = this.#byPeer.get(peer)
-    if (watch === undefined) return undefined
-    this.#byPeer.set(peer, undefined)
-    this.#partitionCount -= watch.partitionCount
-    if (watch.adopt(request)) return watch
-    watch.close()
-    return undefined
-  }
-
-  /** Takes ownership of a watch, and closes it unless it is worth keeping and there is space. */
-  keep(peer: string, watch: FetchWatch): void {
-    const partitionCount = this.#partitionCount + watch.partitionCount
-    const hasSpace = partitionCount <= keptPartitionCountMax && this.#byPeer.get(peer) === undefined
-    if (!hasSpace || !watch.canSkip) {
-      watch.close()
-      return
-    }
-    if (this.#byPeer.size === 0) this.#wheel.at(this.#clock.nowMs() + keptMsMax, this.#closeAll)
-    this.#byPeer.set(peer, watch)
-    this.#partitionCount = partitionCount
-  }
-
-  readonly #closeAll = (): void => {
-    for (const watch of this.#byPeer.values()) watch?.close()
-    this.#byPeer.clear()
-    this.#partitionCount = 0
-  }
 }

@@ -55,7 +55,8 @@ class FetchCall {
     this.#deps = deps
     this.#request = request
     this.#caller = caller
-    this.#watch = deps.keptWatches.take(caller.peer, request)
+    const kept = deps.keptWatches.take(caller.peer, request)
+    if (kept instanceof FetchWatch) this.#watch = kept
   }
 
   start(): PendingResponse<FetchResponse> {

@@ -1,6 +1,7 @@
 /** The limits on the watches that a broker keeps between the fetches of its consumers. */
 import { expect, test } from 'vitest'
-import { type FetchWatch, KeptWatches } from '../../../../src/log/broker/handlers/fetch-watch.ts'
+import { type FetchWatch } from '../../../../src/log/broker/handlers/fetch-watch.ts'
+import { KeptWatches } from '../../../../src/log/broker/handlers/kept-watches.ts'
 import { type Clock } from '../../../../src/ports/clock.ts'
 import { TimerWheel } from '../../../../src/runtime/timer-wheel.ts'
 
