@@ -211,7 +211,7 @@ export class JobReader {
       window !== undefined && position.offset >= Math.max(window.knownFrom, window.purgedEnd)
     // After a wait that used no attempt, a job can succeed on its first delivery, which reports nothing.
     if (isKnown && status?.retryAtMs === 0 && status.retry === undefined)
-      return { state: 'completed', attempts: 1 }
+      return { state: 'completed', attempts: 1, isInferred: true }
     if (status !== undefined) return this.#describeRetry(position, status)
     if (
       stored === undefined &&
