@@ -16,15 +16,13 @@ import { metric, type Metric, type Sample } from '../../../ports/telemetry.ts'
 import { type BrokerHealth } from '../../../protocol/core/api/health.ts'
 import { scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { queueHealth, scheduleHealth } from '../core/health.ts'
+import { areInOpenFlows } from './flow/suspended-jobs.ts'
+import { areIdsHeld } from './share/held-ids.ts'
 import { ScheduledRecordManager } from './schedule/scheduled-record-manager.ts'
+import { type ScheduleDeps } from './schedule/schedule-deps.ts'
 import { RecordCounter } from './share/counts/record-counter.ts'
 import { sharePositions, waitingJobs } from './share/counts/share-metrics.ts'
-import {
-  describeJobs,
-  areJobsUnfinished,
-  isJobFinished,
-  readStoredJobs,
-} from './share/describe-jobs.ts'
+import { describeJobs, isJobFinished, readStoredJobs } from './share/describe-jobs.ts'
 import { JobRetention } from './share/job-retention.ts'
 import { runLeaseExpiry } from './share/lease-expiry.ts'
 import { type OrderDeps, orderedReadersOf, createPartitions } from './share/ordered-queues.ts'
@@ -172,6 +170,8 @@ function newScheduledTopic({ nodeConfig: { settings }, metadata }: ServiceDeps):
 
 function createSchedules(deps: ServiceDeps, jobRetention: JobRetention): ScheduledRecordManager {
   const { ports, background, nodeConfig, metadata, identity, authorizer } = deps
+  const shareGroupsOf: ScheduleDeps['shareGroupsOf'] = async (topicId) =>
+    jobRetention.backlogs.groupsOf(topicId)
   const schedules = new ScheduledRecordManager({
     ports,
     background,
@@ -183,10 +183,12 @@ function createSchedules(deps: ServiceDeps, jobRetention: JobRetention): Schedul
     leaderCalls: deps.leaderCalls,
     deletions: deps.deletions,
     isJobFinished: async (job, deadlineAtMs) => isJobFinished(deps, job, deadlineAtMs),
-    areJobsUnfinished: async (jobs, deadlineAtMs) => areJobsUnfinished(deps, jobs, deadlineAtMs),
+    areIdsHeld: async (rivals, deadlineAtMs) =>
+      areIdsHeld({ ...deps, shareGroupsOf }, rivals, deadlineAtMs),
+    areInOpenFlows: async (jobs, deadlineAtMs) => areInOpenFlows(deps, jobs, deadlineAtMs),
     readJobs: async (request, deadlineAtMs) => readStoredJobs(deps, request, deadlineAtMs),
     mayBeUnfinished: jobRetention.mayBeUnfinished,
-    shareGroupsOf: async (topicId) => jobRetention.backlogs.groupsOf(topicId),
+    shareGroupsOf,
     schemas: () => deps.services.sole.schemas,
   })
   deps.partitions.watchTopic(scheduledTopic, (hosted) => {

@@ -19,7 +19,6 @@ import {
 } from '../../../../protocol/core/api/error-code.ts'
 import { ResolvedTime } from '../../core/schedule/deduplication.ts'
 import { hasShare } from '../../../../base/fair-share.ts'
-import { expireReceipt } from '../../core/schedule/receipt-expiry.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { isRetired } from '../../core/schedule/repeating/declared-schedules.ts'
 import {
@@ -50,7 +49,7 @@ import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { SchemaIds } from './schema-ids.ts'
-import { UniqueChecks, OverlapChecks } from './job-checks.ts'
+import { ExpiryChecks, UniqueChecks, OverlapChecks } from './job-checks.ts'
 
 export interface DispatcherOptions {
   readonly deps: ScheduleDeps
@@ -121,6 +120,7 @@ export class Dispatcher {
   readonly #resolvedTime = new ResolvedTime()
   readonly #overlapChecks: OverlapChecks
   readonly #uniqueChecks: UniqueChecks
+  readonly #expiryChecks: ExpiryChecks
   #changes: QueuedChange[] = []
   /** The change requests in the current round, with the functions that send their results. */
   #decided = new Map<QueuedChange, () => void>()
@@ -138,6 +138,7 @@ export class Dispatcher {
     this.index = options.index
     this.schemaIds = new SchemaIds(options.deps)
     this.#overlapChecks = new OverlapChecks(options.deps)
+    this.#expiryChecks = new ExpiryChecks(options.deps, options.wake)
     this.#uniqueChecks = new UniqueChecks(
       options.deps,
       options.log.partition,
@@ -246,7 +247,7 @@ export class Dispatcher {
     const stamp = this.#options.stamp()
     const isStamped = this.#isStampDue(stamp) || this.#decided.size > 0
     if (isStamped) round.records.push({ type: 'stamp', stamp })
-    const canProceed = hasProducer && !this.#uniqueChecks.isWaiting
+    const canProceed = hasProducer && !this.#uniqueChecks.isWaiting && !this.#expiryChecks.isWaiting
     const dueInMs = Math.min(round.nextDueInMs(), flowsDueInMs)
     if (round.isEmpty()) return Math.max(canProceed ? 0 : retryDelayMs, dueInMs)
     assert(this.index.position().end === replayedEnd, 'the index changed during a round')
@@ -326,8 +327,12 @@ export class Dispatcher {
     const lane = this.index.schedule.sharedLane('receipt')
     const nowMs = this.#resolvedTime.elapsedMs
     if (lane === undefined || nowMs === undefined || lane.first.dueMs > nowMs) return
+    if (this.#expiryChecks.isWaiting) return
+    const receipts: StoredEntry[] = []
     for (const { id } of await this.index.dueRows(lane, nowMs, incomingMax.count))
-      expireReceipt(round, await this.index.laneEntry(id), this.#options.deps.mayBeUnfinished)
+      // The retry of a dead job may have replaced its receipt in this round.
+      if (!round.hasChanged(id)) receipts.push(await this.index.laneEntry(id))
+    this.#expiryChecks.expire(round, receipts)
   }
 
   /** Removes the declared schedules that their queues no longer list, and returns their IDs. */

@@ -1,10 +1,11 @@
 /**
- * Finds out whether jobs have finished, for one leader of `__scheduled`: unique jobs, and the latest jobs of schedules.
+ * Finds out whether jobs have finished, for one leader of `__scheduled`: those that hold an ID, and the latest jobs of schedules.
  * A round must not wait for another broker, so it starts the lookups, and a later round takes their results.
  */
 import { type Offset } from '../../../../base/id.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
-import { deliveredRivalOf, resolveIncoming } from '../../core/schedule/deduplication.ts'
+import { deliveredRivalOf, resolveIncoming, type Rival } from '../../core/schedule/deduplication.ts'
+import { expireReceipt } from '../../core/schedule/receipt-expiry.ts'
 import { type JobLocation, type JobCheck } from '../../core/schedule/repeating/repeating.ts'
 import { type Round, type StoredEntry } from '../../core/schedule/round.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
@@ -19,7 +20,7 @@ const retryDelayMs = 200
 interface Check {
   /** The ID of the incoming entry. A result is valid only for an entry that was sent before its lookup. */
   readonly id: Offset
-  readonly rival: JobLocation
+  readonly rival: Rival
 }
 
 const lookupTimeoutMs = 5000
@@ -35,7 +36,7 @@ interface Lookup {
   isSpent?: boolean
 }
 
-/** Checks the jobs that hold the IDs of incoming unique jobs. */
+/** Checks the jobs that hold the IDs of incoming entries. */
 export class UniqueChecks {
   readonly #deps: ScheduleDeps
   /** The partition of `__scheduled`. */
@@ -73,7 +74,7 @@ export class UniqueChecks {
       if (result?.ok === false)
         round.deadLetter(
           stored,
-          `the state of the job with the same uniqueId is unknown: ${result.message}`,
+          `the state of the job with the same ${rival?.isUnique === true ? 'uniqueId' : 'deduplicationId'} is unknown: ${result.message}`,
         )
       else resolveIncoming(round, stored, result?.value)
     }
@@ -89,11 +90,11 @@ export class UniqueChecks {
   }
 
   async #lookUp(checks: readonly Check[]): Promise<void> {
-    const { ports, background, areJobsUnfinished } = this.#deps
+    const { ports, background, areIdsHeld } = this.#deps
     const deadlineAtMs = ports.clock.nowMs() + lookupMsMax
     const rivals = checks.map(({ rival }) => rival)
     while (!this.#signal.aborted && !background.isClosing) {
-      const found = await areJobsUnfinished(rivals, deadlineAtMs)
+      const found = await areIdsHeld(rivals, deadlineAtMs)
       if (found.ok || ports.clock.nowMs() + retryDelayMs >= deadlineAtMs) {
         for (const [index, check] of checks.entries())
           this.#results.set(
@@ -104,6 +105,46 @@ export class UniqueChecks {
       }
       await sleep(ports.clock, retryDelayMs, this.#signal)
     }
+  }
+}
+
+/** Expires receipts. It first asks other partitions about the flows of unique jobs from an outbox. */
+export class ExpiryChecks {
+  readonly #deps: ScheduleDeps
+  readonly #wake: () => void
+  /** The results of the last lookup, by the ID of the receipt. Each is used once. */
+  #results = new Map<Offset, boolean>()
+  #isWaiting = false
+
+  constructor(deps: ScheduleDeps, wake: () => void) {
+    this.#deps = deps
+    this.#wake = wake
+  }
+
+  get isWaiting(): boolean {
+    return this.#isWaiting
+  }
+
+  expire(round: Round, receipts: readonly StoredEntry[]): void {
+    const { ports, background, mayBeUnfinished, areInOpenFlows } = this.#deps
+    const [results, unknown] = [this.#results, new Map<Offset, JobLocation>()]
+    this.#results = new Map()
+    for (const stored of receipts)
+      expireReceipt(round, stored, mayBeUnfinished, (job) => {
+        if (!results.has(stored.id)) unknown.set(stored.id, job)
+        return results.get(stored.id)
+      })
+    if (unknown.size === 0) return
+    this.#isWaiting = true
+    background.spawn('receipt-expiry', async () => {
+      const deadlineAtMs = ports.clock.nowMs() + lookupTimeoutMs
+      const found = await areInOpenFlows([...unknown.values()], deadlineAtMs)
+      // In doubt, a receipt is renewed.
+      for (const [at, id] of [...unknown.keys()].entries())
+        this.#results.set(id, !found.ok || found.value[at] === true)
+      this.#isWaiting = false
+      this.#wake()
+    })
   }
 }
 

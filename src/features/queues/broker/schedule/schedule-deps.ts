@@ -5,6 +5,7 @@ import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { type NodeConfigContext } from '../../../../config/effective-config.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type DescribeJobsRequest, type DescribeJobsResponse } from '../../core/api/jobs.ts'
+import { type Rival } from '../../core/schedule/deduplication.ts'
 import { EntryValidator, type ValidationContext } from '../../core/schedule/entry-validator.ts'
 import { type MayBeUnfinished } from '../../core/schedule/receipt-expiry.ts'
 import { type JobLocation } from '../../core/schedule/repeating/repeating.ts'
@@ -35,8 +36,13 @@ export interface ScheduleDeps {
   readonly mayBeUnfinished: MayBeUnfinished
   /** Queries the share coordinators for the groups that read a topic. */
   readonly shareGroupsOf: (topicId: TopicId) => Promise<readonly string[]>
-  /** Like `isJobFinished`, for jobs of one topic and group. A group that does not exist has finished none. */
-  readonly areJobsUnfinished: (
+  /** Whether jobs of one topic still hold their `uniqueId` or deduplication ID. */
+  readonly areIdsHeld: (
+    rivals: readonly Rival[],
+    deadlineAtMs: number,
+  ) => Promise<Outcome<readonly boolean[]>>
+  /** Whether jobs have added children, and are unfinished or dead. */
+  readonly areInOpenFlows: (
     jobs: readonly JobLocation[],
     deadlineAtMs: number,
   ) => Promise<Outcome<readonly boolean[]>>

@@ -1,6 +1,6 @@
 /**
  * Handles `describe-jobs` on any broker, by forwarding it to the group's share coordinator and, for a listing, to the
- * partition leaders. Schedules and unique jobs use it to find out whether a job has finished.
+ * partition leaders. Schedules use it to find out whether a job has finished.
  */
 import { type Outcome, reject } from '../../../../protocol/core/api/error-code.ts'
 import {
@@ -8,11 +8,11 @@ import {
   type DescribeJobsResponse,
   listedByLeaders,
   type StoredJobState,
-  successorsMax,
 } from '../../core/api/jobs.ts'
 import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
-import { areUnfinishedInFlows } from '../flow/suspended-jobs.ts'
+import { viewsInFlows } from '../flow/suspended-jobs.ts'
+import { type FlowJobState } from '../../core/api/flows.ts'
 import { verifyCounts, verifyList } from './counts/verify-jobs.ts'
 import { originIdOf } from './origin-cache.ts'
 import { shareCoordinatorTopic, callShareCoordinator } from './share-storage.ts'
@@ -107,7 +107,7 @@ export async function readStoredJobs(
 }
 
 /**
- * Checks whether a schedule's previous job, or the job that has a unique ID, is finished in a share group. A group that
+ * Checks whether a schedule's previous job is finished in a share group. A group that
  * has never read the partition is an error, because its name may be mistyped.
  */
 export async function isJobFinished(
@@ -130,49 +130,10 @@ export async function isJobFinished(
   const { state, isUnread } = present(read.value.jobs[0], 'the state of a job')
   if (isUnread === true) return noGroup
   if (state !== 'unknown') return { ok: true, value: !isUnfinished(state) }
-  const inFlow = await areUnfinishedInFlows(deps, [job], deadlineAtMs)
-  return inFlow.ok ? { ok: true, value: inFlow.value[0] !== true } : inFlow
+  const inFlow = await viewsInFlows(deps, [job], deadlineAtMs)
+  return inFlow.ok ? { ok: true, value: !isUnfinished(inFlow.value[0]?.state) } : inFlow
 }
 
-/** The jobs must have one topic and group. A dead job that was retried continues in its successor. */
-export async function areJobsUnfinished(
-  deps: BrokerDeps,
-  jobs: readonly JobLocation[],
-  deadlineAtMs: number,
-): Promise<Outcome<readonly boolean[]>> {
-  const results = jobs.map(() => true)
-  if (!deps.metadata.current().topicIds.has(shareStateTopic)) return { ok: true, value: results }
-  const { group: groupId, topicId } = present(jobs[0], 'a job to look up')
-  const pending = jobs.map(({ partition, offset }, index) => ({
-    at: { partition, offset },
-    index,
-    stepCount: 0,
-  }))
-  const unknown: number[] = []
-  while (pending.length > 0) {
-    const request = { groupId, topicId, jobs: pending.map(({ at }) => at) }
-    const read = await callShareCoordinator(
-      deps,
-      groupId,
-      () => ({ api: 'read-jobs', request }) as const,
-      deadlineAtMs,
-    )
-    if (!read.ok) return read
-    for (const { state, successor } of read.value.jobs) {
-      const { index, stepCount } = present(pending.shift(), 'a requested job')
-      results[index] = isUnfinished(state)
-      if (successor !== undefined && stepCount < successorsMax)
-        pending.push({ at: successor, index, stepCount: stepCount + 1 })
-      else if (state === 'unknown') unknown.push(index)
-    }
-  }
-  const forgotten = unknown.map((index) => present(jobs[index], 'a requested job'))
-  const inFlows = await areUnfinishedInFlows(deps, forgotten, deadlineAtMs)
-  if (!inFlows.ok) return inFlows
-  for (const [at, index] of unknown.entries()) results[index] = inFlows.value[at] === true
-  return { ok: true, value: results }
-}
-
-function isUnfinished(state: StoredJobState): boolean {
-  return state === 'waiting' || state === 'running' || state === 'retrying'
+export function isUnfinished(state: StoredJobState | FlowJobState | undefined): boolean {
+  return state !== undefined && !['completed', 'dead', 'cancelled', 'unknown'].includes(state)
 }

@@ -87,10 +87,19 @@ export class FlowAdmin {
   }
 
   /** Resolves once the cancelled jobs have left their queues. One that a worker has prefetched may still start. */
-  async cancel(query: FlowJobQuery, state?: JobState): Promise<CancelledJob> {
-    const { id: jobId, deadline } = query
+  async cancel(
+    query: FlowJobQuery & { readonly releasesWindow?: boolean | undefined },
+    state?: JobState,
+  ): Promise<CancelledJob> {
+    const { id: jobId, deadline, releasesWindow } = query
     const { clock } = this.#cluster.ports
-    const change = { action: 'cancel', queue: queueOf(query.topic), jobId, run: 0 } as const
+    const change = {
+      action: 'cancel',
+      queue: queueOf(query.topic),
+      jobId,
+      run: 0,
+      ...(releasesWindow !== undefined && { releasesWindow }),
+    } as const
     for (let pauseMs = stoppingPollMs.min; ; pauseMs = Math.min(2 * pauseMs, stoppingPollMs.max)) {
       const changed = await this.#client.change(change, deadline)
       const stored =

@@ -10,6 +10,7 @@ import { checkIsObject, checkNames } from '../../../../client/option-checks.ts'
 import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
 import {
   type FlowChange,
+  type FlowChanged,
   flowItemCountMax,
   flowLimits,
   flowPartBytes,
@@ -160,8 +161,9 @@ export async function addFlow(
 export class GroupWriter {
   readonly group: string
   readonly #client: FlowClient
-  readonly #change: FlowChange
   readonly #deadline: () => Deadline
+  readonly #isReplay: (() => Promise<boolean>) | undefined
+  #change: FlowChange
   /** The parents whose children have yet to be sent. */
   readonly #parents: { readonly index: number; readonly node: FlowNode }[] = []
   #jobs: NewFlowJob[] = []
@@ -169,12 +171,19 @@ export class GroupWriter {
   #sentCount = 0
   #partition: number | undefined
 
-  constructor(client: FlowClient, change: FlowChange, deadline: () => Deadline) {
+  /** `isReplay` is called if the job that wants to suspend has already finished. */
+  constructor(
+    client: FlowClient,
+    change: FlowChange,
+    deadline: () => Deadline,
+    isReplay?: () => Promise<boolean>,
+  ) {
     const { clock, entropy } = client.cluster.ports
     this.group = newGroupId(clock.wallMs(), entropy.uuid())
     this.#client = client
     this.#change = change
     this.#deadline = deadline
+    this.#isReplay = isReplay
   }
 
   /** `isDone` is false if the run that wants to suspend is stale. Nothing is added unless the last part arrives. */
@@ -234,8 +243,13 @@ export class GroupWriter {
     this.#sentCount += this.#jobs.length
     this.#jobs = []
     this.#bytes = 0
-    const { isDone } = await this.#client.change({ ...this.#change, part }, deadline, partition)
-    return { partition, isDone }
+    const send = async (): Promise<FlowChanged> =>
+      this.#client.change({ ...this.#change, part }, deadline, partition)
+    const { isDone, mayBeReplay } = await send()
+    if (mayBeReplay !== true || part.first > 0 || (await this.#isReplay?.()) !== true)
+      return { partition, isDone }
+    this.#change = { ...this.#change, isReplay: true }
+    return { partition, isDone: (await send()).isDone }
   }
 }
 

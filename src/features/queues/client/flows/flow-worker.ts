@@ -14,6 +14,7 @@ import {
 } from '../../core/api/flows.ts'
 import { type JobReport } from '../../core/api/jobs.ts'
 import { type Ticket } from '../../core/flow/flow-ids.ts'
+import { JobLookups } from '../admin/jobs/job-lookups.ts'
 import { type AckDecision, type JobOutcome, type Job } from '../worker/job.ts'
 import { type OriginalRecord } from '../worker/retry-topic.ts'
 import { type FlowClient, flowClientOf } from './flow-client.ts'
@@ -133,7 +134,13 @@ export class FlowWorker<K, V> {
       }),
     }
     const deadline = (): Deadline => ({ atMs: Infinity, signal })
-    await new GroupWriter(this.#client, change, deadline).write(children)
+    // A worker that has merely lost its lock finds that the record has left the queue.
+    const isReplay = async (): Promise<boolean> => {
+      const lookups = new JobLookups(this.#deps.cluster)
+      const { state } = await lookups.describe(queue, { topicId, partition, offset }, deadline())
+      return state === 'waiting' || state === 'running' || state === 'retrying'
+    }
+    await new GroupWriter(this.#client, change, deadline, isReplay).write(children)
   }
 
   async #end(

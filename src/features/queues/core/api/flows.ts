@@ -109,8 +109,9 @@ const flowChange = shape({
    * - `complete`, `fail`: ends a run of a job.
    * - `cancel`: cancels a job and its descendants.
    * - `retry`: restarts a dead job and its failed descendants, or ends a delay.
+   * - `supersede`: keeps a run from being retried, because another job is about to take its `uniqueId`.
    */
-  action: enumOf(['add', 'suspend', 'complete', 'fail', 'cancel', 'retry']),
+  action: enumOf(['add', 'suspend', 'complete', 'fail', 'cancel', 'retry', 'supersede']),
   /** The queue of the job. */
   queue: text,
   /** The ID of the job. Empty for `add`. */
@@ -125,6 +126,10 @@ const flowChange = shape({
   position: optional(ticketPosition),
   /** For the last part of `suspend`, if the job is in no flow yet. */
   record: optional(flowRecord),
+  /** For `suspend`: the share group delivers the first record of a finished job again, so the job starts over. */
+  isReplay: optional(trueOrAbsent),
+  /** For `cancel`: whether the job's deduplication window ends. Absent: only if no other share group reads the topic. */
+  releasesWindow: optional(flag),
 })
 export type FlowChange = Value<typeof flowChange>
 
@@ -151,6 +156,8 @@ const flowChanged = shape({
   isRepeated: optional(trueOrAbsent),
   /** For `cancel`: some jobs of the flow may still start. The caller repeats the request. */
   isStopping: optional(trueOrAbsent),
+  /** For a stale `suspend`: the job has finished, and its record has left the queue unless the offsets were reset. */
+  mayBeReplay: optional(trueOrAbsent),
 })
 export type FlowChanged = Value<typeof flowChanged>
 
@@ -225,6 +232,8 @@ const flowJobView = shape({
   value: optional(copiedBytes),
   /** Length of the whole value. */
   valueBytes: optional(count),
+  /** What the job's cancellation has said about its deduplication window. */
+  releasesWindow: optional(flag),
 })
 export type FlowJobView = Value<typeof flowJobView>
 

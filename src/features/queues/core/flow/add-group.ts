@@ -10,6 +10,7 @@ import { type Outcome, reject, type Rejection } from '../../../../protocol/core/
 import { isFlowJobId, isJobId } from '../../../../protocol/core/record/job-id-header.ts'
 import {
   type FlowChange,
+  type FlowChanged,
   flowItemCountMax,
   flowLimits,
   type FlowPart,
@@ -21,8 +22,8 @@ import {
 import { type Entry } from '../schedule/entry.ts'
 import { type FlowAccess } from './flow-access.ts'
 import { type FlowGraph } from './flow-graph.ts'
-import { groupOf, isGroupId, isTicketHeader, refAt, refOf } from './flow-ids.ts'
-import { type GroupRow, type JobRow, type Staging } from './flow-rows.ts'
+import { groupOf, isAdopted, isGroupId, isTicketHeader, refAt, refOf } from './flow-ids.ts'
+import { type GroupRow, type JobRow, positionName, type Staging } from './flow-rows.ts'
 import { present } from '../../../../base/assert.ts'
 
 /** The job for which a group holds the children. */
@@ -45,12 +46,14 @@ interface Call {
 const ticketBytes = 256
 const noStaging: Staging = { topCount: 0, lastParent: -1, depth: 1, levelFirst: 0 }
 
-/** Resolves with false if the run that wants to suspend is stale. */
+const done: Outcome<FlowChanged> = { ok: true, value: { isDone: true } }
+
+/** `isDone` is false if the run that wants to suspend is stale. */
 export function decidePart(
   graph: FlowGraph,
   access: FlowAccess,
   change: FlowChange,
-): Outcome<boolean> {
+): Outcome<FlowChanged> {
   const { part, action, queue, jobId, run } = change
   if (part === undefined || !isGroupId(part.group) || part.jobs.length > flowItemCountMax)
     return invalid(`${action} needs a part with a group ID and at most ${flowItemCountMax} jobs`)
@@ -62,17 +65,33 @@ export function decidePart(
   const job = graph.table.get('j', ref)
   const denial = access.toWork(job?.topic ?? change.record?.topic ?? queue)
   if (denial !== undefined) return denial
-  if (job?.waits?.at(-1)?.group === part.group) return { ok: true, value: true }
+  if (job?.waits?.at(-1)?.group === part.group) return done
   if (job === undefined && (run > 0 || isFlowJobId(jobId)))
     return reject('INVALID_RECORD', `the flow of job ${jobId} no longer exists`)
-  if (job !== undefined && (job.state !== 'queued' || job.run !== run))
-    return { ok: true, value: false }
-  if ((job?.waits?.length ?? 0) >= flowLimits.stepCountMax)
+  if (job !== undefined && (job.state !== 'queued' || job.run !== run)) {
+    const mayBeReplay = isAdopted(ref) && hasLeftQueue(graph, ref, job, change)
+    if (!mayBeReplay || change.isReplay !== true)
+      return { ok: true, value: { isDone: false, ...(mayBeReplay && { mayBeReplay }) } }
+    if (job.children?.cursor !== undefined)
+      return reject('NOT_READY', `the children of job ${jobId} are still being cancelled`)
+  } else if ((job?.waits?.length ?? 0) >= flowLimits.stepCountMax)
     return tooLarge(`a job can wait for children at most ${flowLimits.stepCountMax} times`)
   return addPart({ graph, access, change, part, owner: { ref, job, depth: depthOf(graph, job) } })
 }
 
-function addPart(call: Call): Outcome<boolean> {
+/** Whether a job has finished, and the share coordinator has stored the end of its first record, which this change is about. */
+function hasLeftQueue(
+  graph: FlowGraph,
+  ref: string,
+  { state }: JobRow,
+  { run, position }: FlowChange,
+): boolean {
+  if (run > 0 || position === undefined || (state !== 'completed' && state !== 'cancelled'))
+    return false
+  return graph.table.get('d', `${graph.flowOf(ref)} ${positionName(position)}`) === undefined
+}
+
+function addPart(call: Call): Outcome<FlowChanged> {
   const { graph, access, part, owner } = call
   const flow =
     owner === undefined ? part.group : owner.job ? graph.flowOf(owner.ref) : groupOf(owner.ref)
@@ -85,7 +104,7 @@ function addPart(call: Call): Outcome<boolean> {
   }
   if (group.principal !== access.caller.principal || group.flow !== flow)
     return invalid(`the group ID ${part.group} is taken`)
-  if (group.staging === undefined || part.first < group.jobCount) return { ok: true, value: true }
+  if (group.staging === undefined || part.first < group.jobCount) return done
   if (part.first > group.jobCount || group.isDeleting === true) {
     const message = `no job was added, because the next ones did not arrive within ${flowLimits.stagingMsMax / 60_000} minutes: produce the children faster`
     return reject('INVALID_RECORD', message)
@@ -111,7 +130,7 @@ function addPart(call: Call): Outcome<boolean> {
   storeJobs(call, entries.value)
   graph.expireIn(part.group, part.isLast ? undefined : flowLimits.stagingMsMax)
   if (part.isLast) seal(call, group, adopted?.value)
-  return { ok: true, value: true }
+  return done
 }
 
 /** Checks that the jobs continue their group level by level. */
@@ -254,6 +273,7 @@ function seal(
     graph.chargeFlow(root, 1)
     storeJob(graph, owner.ref, newJob({ record: { topic } }, undefined), adopted)
   }
+  if (owner?.job !== undefined && owner.job.state !== 'queued') graph.reopen(owner.ref, owner.job)
   const root = present(table.get('g', group.flow), 'the group of the root of a flow')
   root.queues = [...new Set([...root.queues, ...group.queues])]
   // The flow may have been cancelled, with the cancellation still on its way to this job.

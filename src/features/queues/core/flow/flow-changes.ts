@@ -7,7 +7,7 @@ import { isValidReport } from '../api/jobs.ts'
 import { decidePart } from './add-group.ts'
 import { type FlowAccess } from './flow-access.ts'
 import { type FlowGraph, isInLastStep, publicStateOf } from './flow-graph.ts'
-import { groupOf, refOf } from './flow-ids.ts'
+import { groupOf, isAdopted, refAt, refOf } from './flow-ids.ts'
 import { type JobRow, type RowSource } from './flow-rows.ts'
 
 export function decideFlowChange(
@@ -19,7 +19,7 @@ export function decideFlowChange(
   graph.table.charge()
   if (action === 'add' || action === 'suspend') {
     const decided = decidePart(graph, access, change)
-    return decided.ok ? { isDone: decided.value } : failure(decided)
+    return decided.ok ? decided.value : failure(decided)
   }
   const ref = refOf(queue, jobId)
   const job = visibleJob(graph.table, ref, queue)
@@ -29,6 +29,7 @@ export function decideFlowChange(
   if (action === 'complete' || action === 'fail') return endRun(graph, ref, job, change)
   const state = publicStateOf(job)
   if (state === 'completed') return { isDone: false, state }
+  if (action === 'supersede') return { isDone: supersede(graph, ref, job, change.run), state }
   // The change can reach every queue of the flow.
   for (const other of graph.table.get('g', graph.flowOf(ref))?.queues ?? []) {
     const otherDenial = access.toWork(other)
@@ -37,7 +38,7 @@ export function decideFlowChange(
   if (action === 'retry') return { isDone: retry(graph, ref, job), state }
   if (state === 'cancelled')
     return { isDone: true, isRepeated: true, state: job.end?.cancelledIn ?? 'queued' }
-  graph.cancel(ref, job)
+  graph.cancel(ref, job, change.releasesWindow)
   return { isDone: true, state }
 }
 
@@ -75,9 +76,21 @@ function endRun(graph: FlowGraph, ref: string, job: JobRow, change: FlowChange):
   return { isDone: true, state }
 }
 
+/** Fails if the job was retried after this run. A queued job is one whose ticket has been cancelled. */
+function supersede({ table }: FlowGraph, ref: string, job: JobRow, run: number): boolean {
+  if (job.state === 'cancelled') return true
+  if (!isAdopted(ref) || job.run !== run || (job.state !== 'dead' && job.state !== 'queued'))
+    return false
+  job.isSuperseded = true
+  table.put('j', ref, job)
+  return true
+}
+
 function retry(graph: FlowGraph, ref: string, job: JobRow): boolean {
   if (job.state === 'queued') return graph.endDelay(ref, job)
   if (job.state !== 'dead' || !isAwaited(graph, ref, job)) return false
+  // The retry of any job makes the root unfinished again.
+  if (graph.table.get('j', refAt(graph.flowOf(ref), 0))?.isSuperseded === true) return false
   graph.start(ref, job)
   return true
 }

@@ -3,7 +3,7 @@
  * It reaches its descendants through a cursor, in as many rounds as they need. `flow-changes.ts` validates the requests,
  * and `README.md` lists the invariants.
  */
-import { assert } from '../../../../base/assert.ts'
+import { assert, present } from '../../../../base/assert.ts'
 import { offset, partitionIndex } from '../../../../base/id.ts'
 import { partitionOfKey } from '../../../../client/core/murmur2.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
@@ -19,6 +19,7 @@ import {
   type FlowHooks,
   type TicketOutcome,
 } from '../schedule/round.ts'
+import { windowMsOf } from '../settings/stored-definition.ts'
 import { groupOf, indexOf, isAdopted, jobIdAt, refAt, refOf, ticketHeader } from './flow-ids.ts'
 import {
   type DiscardRow,
@@ -119,15 +120,27 @@ export class FlowGraph implements FlowHooks {
   }
 
   /** Cancels a job that is unfinished or dead, and its descendants. */
-  cancel(ref: string, job: JobRow): void {
+  cancel(ref: string, job: JobRow, releasesWindow?: boolean): void {
     const state = publicStateOf(job)
     assert(state !== 'completed' && state !== 'cancelled', 'a finished job was cancelled')
     if (job.state === 'queued') this.#takeBack(ref, job)
     // A retry of its parent must not run it early.
     if (state === 'scheduled') job.delay = { kind: 'at', ms: job.atMs ?? 0 }
-    this.#end(ref, job, 'cancelled', { ...job.end, cancelledIn: state })
-    if (job.parent === undefined) this.#endFlow(ref, dayMs)
+    this.#end(ref, job, 'cancelled', { ...job.end, cancelledIn: state, releasesWindow })
+    // Only the flow knows that the job has freed its deduplication ID, so it must outlast the window.
+    const windowMs = isAdopted(ref) ? windowMsOf(this.round.validator.image, job.topic) : 0
+    if (job.parent === undefined) this.#endFlow(ref, Math.max(dayMs, windowMs))
     this.#stopChildren(ref, job)
+  }
+
+  /** Returns a finished root to step 0. It keeps its run, so that its earlier tickets stay stale. */
+  reopen(ref: string, job: JobRow): void {
+    const root = present(this.table.get('g', groupOf(ref)), 'the group of a root')
+    for (const { group } of job.waits ?? []) this.expireIn(group, 0)
+    job.waits = job.end = job.atMs = job.bytes = undefined
+    root.flowJobCount = 1
+    this.chargeFlow(root, 1)
+    this.expireIn(groupOf(ref), undefined)
   }
 
   /** Replaces the delayed ticket of a job with one that is due. Returns false if it is being delivered. */
@@ -252,10 +265,10 @@ export class FlowGraph implements FlowHooks {
     }
   }
 
-  /** Whether the job with this receipt has added children, and is unfinished or dead. */
-  isInOpenFlow({ id, entry }: StoredEntry): boolean {
+  flowStateOf({ id, entry }: StoredEntry): 'open' | 'ended' | undefined {
     const ref = refOf(queueOf(entry.topic), scheduleIdOf(this.partition, id))
-    return this.table.get('g', groupOf(ref))?.flowJobCount !== undefined
+    const root = this.table.get('g', groupOf(ref))
+    return root && (root.flowJobCount === undefined ? 'ended' : 'open')
   }
 
   flowOf(ref: string): string {

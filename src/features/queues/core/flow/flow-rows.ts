@@ -75,6 +75,8 @@ export interface JobRow {
   children: ChildrenState | undefined
   /** How it ended. */
   end: JobEnd | undefined
+  /** Another job has taken its `uniqueId`, so it cannot be retried. */
+  isSuperseded?: true | undefined
   /** The result. */
   bytes: Uint8Array | undefined
 }
@@ -99,6 +101,7 @@ export interface JobEnd {
   readonly progress?: string | undefined
   readonly resultError?: string | undefined
   readonly cancelledIn?: 'waiting-children' | 'scheduled' | 'queued' | 'dead' | undefined
+  readonly releasesWindow?: boolean | undefined
 }
 
 /** A ticket that its partition leader must discard. */

@@ -116,6 +116,7 @@ export class FlowViews {
       ...(lastError !== undefined && { lastError }),
       ...(end?.progress !== undefined && { progress: utf8(end.progress) }),
       ...(end?.resultError !== undefined && { resultError: end.resultError }),
+      ...(end?.releasesWindow !== undefined && { releasesWindow: end.releasesWindow }),
       ...(result && { result }),
       ...(key && { key: key.subarray(0, valueBytesMax) }),
       ...(shown && { value: shown, valueBytes: value?.length ?? 0 }),

@@ -16,43 +16,54 @@ import {
 import { aliasedEntryOf, resolveAlias } from './aliases.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
 import { type Entry, scopeOf } from './entry.ts'
-import { windowEndOf } from './receipts.ts'
+import { deliveredJobOf, windowEndOf } from './receipts.ts'
 import { deduplicationKey, type ClockStamp } from './records.ts'
 import { type Round, type StoredEntry } from './round.ts'
 import { timeFor } from './schedule-clock.ts'
-import { queueOf } from '../../../../cluster/ownership/core/names.ts'
+import { definitionTextOf } from '../settings/stored-definition.ts'
 import { type JobLocation } from './repeating/repeating.ts'
 
+/** A delivered job that has the ID of an incoming entry. */
+export interface Rival extends JobLocation {
+  readonly isUnique: boolean
+}
+
 /**
- * If an incoming entry is a unique job whose ID belongs to a delivered one, returns where that is. Only its share
- * coordinator knows whether it has finished.
+ * Returns the rival of an incoming entry, if only other partitions know whether it still holds the ID. A unique job
+ * holds it until it has finished. Any other holds it for its window, unless it has added children and is cancelled.
  */
 export function deliveredRivalOf(
   round: Round,
   { entry }: StoredEntry,
   scheduledPartition: number,
-): JobLocation | undefined {
-  const { name, deduplication } = entry
-  if (name === undefined || deduplication?.queue?.isUnique !== true) return undefined
+): Rival | undefined {
+  const { name, deduplication, incoming } = entry
+  const { image } = round.validator
+  if (name === undefined || incoming?.ifPending !== 'keep' || incoming.isAlias) return undefined
+  const isOfJobQueue = deduplication?.queue !== undefined
+  if (!isOfJobQueue && definitionTextOf(image, entry.topic) === '') return undefined
   const holder = round.named(deduplicationKey(scopeOf(entry), name), name)
-  const receipt = holder?.entry.receipt
-  if (holder === undefined || receipt?.outcome !== 'delivered' || receipt.offset === undefined)
+  const job = holder && deliveredJobOf(holder.entry)
+  if (holder === undefined || job === undefined || !image.topics.has(job.topicId)) return undefined
+  const isUnique = deduplication?.queue?.isUnique === true
+  const mayBeInFlow =
+    !isOfJobQueue || job.id !== undefined || round.flows?.flowStateOf(holder) !== undefined
+  if (!isUnique && !(mayBeInFlow && sentAtMsOf(entry, round) < windowEndOf(holder.entry)))
     return undefined
-  const { topicId, topic, partition, headers } = holder.entry
-  if (!round.validator.image.topics.has(topicId)) return undefined
-  const id = jobIdIn(headers) ?? scheduleIdOf(scheduledPartition, holder.id)
-  return { group: queueOf(topic), topicId, partition, offset: receipt.offset, id }
+  const id = isOfJobQueue ? scheduleIdOf(scheduledPartition, holder.id) : undefined
+  return { ...(id !== undefined && { id }), ...job, isUnique }
+}
+
+/** A record is compared by the time of its send, however long it has waited to be resolved. */
+function sentAtMsOf({ deduplication }: Entry, { now }: Round): number {
+  return deduplication?.sentAtMs ?? now.elapsedMs
 }
 
 /**
- * Makes an incoming entry pending, or discards it as a duplicate of the entry that has its ID. `isRivalUnfinished` is
- * about the result of `deliveredRivalOf`, at some time after the entry was sent.
+ * Makes an incoming entry pending, or discards it as a duplicate of the entry that has its ID. `isHeldByRival` is
+ * about the result of `deliveredRivalOf`, at some time after the entry was sent. It is undefined without a rival.
  */
-export function resolveIncoming(
-  round: Round,
-  stored: StoredEntry,
-  isRivalUnfinished = false,
-): void {
+export function resolveIncoming(round: Round, stored: StoredEntry, isHeldByRival?: boolean): void {
   const { id, entry } = stored
   const name = present(entry.name, 'the deduplication ID of an incoming entry')
   const { kind, ifPending, isAlias } = present(entry.incoming, 'the options of an incoming entry')
@@ -64,13 +75,13 @@ export function resolveIncoming(
   const holder = round.named(key, name)
   const isPending =
     holder !== undefined && holder.entry.kind !== 'receipt' && !round.isBeingDelivered(holder)
-  // A record is compared by the time of its send, however long it has waited to be resolved.
-  const sentAtMs = entry.deduplication?.sentAtMs ?? round.now.elapsedMs
+  const sentAtMs = sentAtMsOf(entry, round)
   if (holder !== undefined && ifPending === 'keep') {
     const isTaken =
-      entry.deduplication?.queue?.isUnique === true
-        ? holder.entry.kind !== 'receipt' || isRivalUnfinished
-        : isPending || sentAtMs < windowEndOf(holder.entry)
+      isHeldByRival ??
+      (entry.deduplication?.queue?.isUnique === true
+        ? holder.entry.kind !== 'receipt'
+        : isPending || sentAtMs < windowEndOf(holder.entry))
     if (isTaken) {
       round.remove(stored, { outcome: 'duplicate', originalId: holder.id })
       return

@@ -5,7 +5,8 @@
 import { type Offset } from '../../../../base/id.ts'
 import { isAliasName } from './alias-names.ts'
 import { type Entry, type Receipt, type Target } from './entry.ts'
-import { laterReplacement, topicRetentionMsOf } from './receipts.ts'
+import { deliveredJobOf, laterReplacement, topicRetentionMsOf } from './receipts.ts'
+import { type JobLocation } from './repeating/repeating.ts'
 import { type Round, type StoredEntry } from './round.ts'
 
 /** Whether a queue may still run the record at an offset. */
@@ -13,17 +14,28 @@ export type MayBeUnfinished = (job: Target & { readonly offset: Offset }) => boo
 
 const renewalMsMin = 3_600_000
 
+/**
+ * The flow of a job from an outbox is in another partition. If its receipt holds a `uniqueId`, it stays due until
+ * `isInOpenFlow` has an answer.
+ */
 export function expireReceipt(
   round: Round,
   stored: StoredEntry,
   mayBeUnfinished: MayBeUnfinished,
+  isInOpenFlow: (job: JobLocation) => boolean | undefined,
 ): void {
   const { id, entry } = stored
   const retentionMs = topicRetentionMsOf(entry, round.validator, 0)
-  const receipt =
-    round.flows?.isInOpenFlow(stored) === true
+  let receipt =
+    round.flows?.flowStateOf(stored) === 'open'
       ? entry.receipt
       : stillNeeded(round, entry, mayBeUnfinished)
+  const job = entry.deduplication?.queue?.isUnique === true ? deliveredJobOf(entry) : undefined
+  if (receipt === undefined && job?.id !== undefined) {
+    const isOpen = isInOpenFlow(job)
+    if (isOpen === undefined) return
+    if (isOpen) ({ receipt } = entry)
+  }
   if (receipt === undefined) round.expire(stored)
   else
     round.write(id, {

@@ -89,7 +89,8 @@ export interface FlowHooks {
   /** Whether a ticket must not be delivered any more. */
   readonly isStale: (ticket: Entry) => boolean
   readonly ended: (ticket: Entry, outcome: TicketOutcome) => void
-  readonly isInOpenFlow: (receipt: StoredEntry) => boolean
+  /** Undefined unless this partition has a flow for the job of a receipt. That of a dead job is open. */
+  readonly flowStateOf: (receipt: StoredEntry) => 'open' | 'ended' | undefined
 }
 
 export class Round {

@@ -243,3 +243,47 @@ test('a child whose record is deleted before it has run fails its parent', async
   await runPlainJob()
   await expect(parent.result()).rejects.toThrow('without an outcome')
 })
+
+test('a child whose record is deleted during its backoff fails its parent', async () => {
+  const parents = await on.open()
+  const retry = { backoff: { initialMs: 50_000, maxMs: 50_000 } }
+  const children = await on.client.jobs('deleted-retry', { results: true, partitions: 1, retry })
+  await using _parents = parents.work(() => 'ran')
+  await using _children = children.work(({ value }) => {
+    if (value === 'c') throw new Error('not yet')
+  })
+  const parent = await parents.add('p', { children: [children.job('c')] })
+  await on.cluster.advance(3000)
+  await on.client.admin.deleteRecords(children.name, [{ partition: 0, before: 1 }])
+  await (await children.add('plain')).result()
+  await expect(parent.result()).rejects.toThrow('without an outcome')
+})
+
+test.each(['completed', 'cancelled'] as const)(
+  'a reset of offsets repeats every step of a job that has called waitFor and is %s',
+  async (state) => {
+    const [queue, children] = [await on.open(), await on.open()]
+    const steps: number[] = []
+    const work = () =>
+      queue.work(async (job) => {
+        steps.push(job.step)
+        if (job.step === 0) return job.waitFor([children.job(`child ${steps.length}`)])
+        return (await Array.fromAsync(job.children.results(children))).join()
+      })
+    const first = work()
+    const job = await queue.add('p')
+    await on.until(queue, job.id, 'waiting-children')
+    if (state === 'cancelled') await job.cancel()
+    await using _children = children.work(({ value }) => value)
+    await on.until(queue, job.id, state)
+    await first.close()
+    await on.cluster.advance(60_000)
+    await on.client.admin.groups.resetOffsets(queue.name, 'earliest', { topic: queue.name })
+    const count = steps.length
+    await using _second = work()
+    await on.cluster.advance(5000)
+    expect(steps.slice(count)).toEqual([0, 1])
+    expect(await queue.result(job.id)).toBe(`child ${count + 1}`)
+    expect(await queue.counts()).toMatchObject({ completed: 1, dead: 0 })
+  },
+)

@@ -112,12 +112,13 @@ export class JobAdmin {
       job = await this.#finder.refresh(job, query)
     }
     const state = job && (await this.#infoOf(job, query))?.state
-    if (job?.type === 'flow') return this.flows.cancel({ ...query, id: job.id }, state)
+    const cancellation = { ...query, releasesWindow: options.releaseDeduplicationId }
+    if (job?.type === 'flow') return this.flows.cancel({ ...cancellation, id: job.id }, state)
     if (job === undefined || state === undefined || state === 'completed' || state === 'dead')
       return { isCancelled: false, state }
     const use = { option: 'group', group: query.group, allowsNew: () => allowsNew }
     await requireShareGroup(this.#deps.cluster, use, query.deadline)
-    const cancelled = await this.#cancelLogged(job, query)
+    const cancelled = await this.#cancelLogged(job, cancellation)
     const { partition, offset: at } = job.position
     if (cancelled.isCancelled && options.releaseDeduplicationId !== false)
       await this.#deps.scheduledClient.releaseWindows(
@@ -239,7 +240,10 @@ export class JobAdmin {
   }
 
   /** Every step can be repeated, so a cancellation that fails midway is completed by the next. */
-  async #cancelLogged(job: LoggedJob, query: JobQuery): Promise<CancelledJob> {
+  async #cancelLogged(
+    job: LoggedJob,
+    query: JobQuery & { readonly releasesWindow: boolean | undefined },
+  ): Promise<CancelledJob> {
     const { cluster } = this.#deps
     const { id, group, deadline } = query
     const scheduled = new ScheduledAdmin(this.#deps.scheduledClient)

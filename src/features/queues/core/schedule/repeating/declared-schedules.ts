@@ -6,10 +6,10 @@
 import { lenientTextOf } from '../../../../../base/bytes.ts'
 import { type MetadataImage } from '../../../../../cluster/metadata/core/image/image.ts'
 import { queueOf } from '../../../../../cluster/ownership/core/names.ts'
-import { groupResource } from '../../../../../config/settings/group-settings.ts'
 import { reject, type Rejection } from '../../../../../protocol/core/api/error-code.ts'
 import { declaredVersionHeaderName, outdatedMarker } from '../../api/schedules.ts'
-import { definitionVersionOf, queueDefinitionKey } from '../../settings/queue-settings.ts'
+import { definitionVersionOf } from '../../settings/queue-settings.ts'
+import { definitionTextOf } from '../../settings/stored-definition.ts'
 import { type Entry } from '../entry.ts'
 
 export function declaredVersionIn({ headers }: Pick<Entry, 'headers'>): number | undefined {
@@ -46,8 +46,4 @@ export function rejectOutdated(
   if (!(version < newest)) return undefined
   const message = `the schedule ${schedule.name} ${outdatedMarker} ${version} of queue ${queueOf(schedule.topic)}, which now has version ${newest}: deploy that version, or set the schedule without the header ${declaredVersionHeaderName}`
   return reject('POLICY_VIOLATION', message)
-}
-
-function definitionTextOf(image: MetadataImage, topic: string): string {
-  return image.configs.get(groupResource(queueOf(topic)))?.[queueDefinitionKey] ?? ''
 }
