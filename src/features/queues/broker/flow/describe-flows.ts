@@ -11,6 +11,7 @@ import {
 import { FlowAccess } from '../../core/flow/flow-access.ts'
 import { lastPartOf, listName } from '../../core/flow/flow-rows.ts'
 import { FlowViews } from '../../core/flow/flow-views.ts'
+import { isReplaced, listedQueue } from '../../core/flow/queue-incarnations.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
 import { type EntryValidator } from '../../core/schedule/entry-validator.ts'
 import { type Dispatcher } from '../schedule/dispatcher.ts'
@@ -38,15 +39,26 @@ export async function describeFlows(
     ? reject('INVALID_REQUEST', 'not a queue name')
     : access.toSee(queue)
   if (denial !== undefined) return denial
-  const { waiting: waitingCount = 0, dead: deadCount = 0 } = rows.get('c', queue) ?? {}
-  const count = Math.min(countMax, flowItemCountMax, isDead ? deadCount : waitingCount)
-  const prefix = listName(queue, isDead ? 'dead' : 'waiting')
+  const own = listedQueue(queue, '')
+  const names = (await rows.names('c', { prefix: own }, flowItemCountMax)).filter(
+    (name) => !isReplaced(validator.image, queue, name.slice(own.length)),
+  )
+  let [waitingCount, deadCount] = [0, 0]
   const listed: FlowJobView[] = []
-  for (const name of count === 0 ? [] : await rows.names('l', { prefix }, count)) {
-    await index.yieldIfBusy()
-    const job = rows.get('j', lastPartOf(name))
-    if (job?.state !== (isDead ? 'dead' : 'waiting') || access.toSee(job.topic)) continue
-    listed.push(views.viewOf(lastPartOf(name), job, { valueBytesMax: listedValueBytesMax }))
+  // A restored queue has several incarnations.
+  for (const name of [queue, ...names]) {
+    const { waiting = 0, dead = 0 } = rows.get('c', name) ?? {}
+    waitingCount += waiting
+    deadCount += dead
+    const leftCount = Math.min(countMax, flowItemCountMax) - listed.length
+    const count = Math.min(leftCount, isDead ? dead : waiting)
+    const prefix = listName(name, isDead ? 'dead' : 'waiting')
+    for (const row of count === 0 ? [] : await rows.names('l', { prefix }, count)) {
+      await index.yieldIfBusy()
+      const job = rows.get('j', lastPartOf(row))
+      if (job?.state !== (isDead ? 'dead' : 'waiting') || access.toSee(job.topic)) continue
+      listed.push(views.viewOf(lastPartOf(row), job, { valueBytesMax: listedValueBytesMax }))
+    }
   }
   return { ok: true, value: { results, listed, waitingCount, deadCount } }
 }

@@ -251,6 +251,7 @@ function storeJobs({ graph, part, owner }: Call, entries: readonly Entry[]): voi
 function storeJob(graph: FlowGraph, ref: string, job: JobRow, entry: Entry): void {
   const { table, round, addedEntries } = graph
   const bytes = round.encode(entry)
+  graph.noteIncarnation(ref, job)
   addedEntries.set(ref, entry)
   table.put('j', ref, job)
   table.put('b', ref, { bytes })

@@ -35,6 +35,7 @@ import {
   type WatchRow,
 } from './flow-rows.ts'
 import { type FlowTable } from './flow-table.ts'
+import { incarnationOf, isReplaced, listedQueue } from './queue-incarnations.ts'
 
 /** What a round leaves for the leader to follow up. */
 export interface FollowUps {
@@ -96,6 +97,11 @@ export class FlowGraph implements FlowHooks {
     const { children } = job
     const isRetry = job.state === 'dead' || job.state === 'cancelled'
     job.end = job.atMs = undefined
+    if (isRetry && this.#isOfDeletedQueue(ref, job)) {
+      this.#list(ref, job, -1)
+      job.incarnation = incarnationOf(this.round.validator.image, queueOf(job.topic))
+      this.#list(ref, job, 1)
+    }
     if (children === undefined) {
       this.#release(ref, job)
       return
@@ -271,6 +277,16 @@ export class FlowGraph implements FlowHooks {
     return root && (root.flowJobCount === undefined ? 'ended' : 'open')
   }
 
+  /** Records in the group of a new job which incarnation of its queue it belongs to. The caller must `put` the group. */
+  noteIncarnation(ref: string, job: JobRow): void {
+    if (this.#incarnationOf(ref, job) !== undefined) return
+    const group = present(this.table.get('g', groupOf(ref)), 'the group of a new job')
+    const queue = queueOf(job.topic)
+    const incarnation = incarnationOf(this.round.validator.image, queue)
+    if (incarnation !== undefined)
+      group.incarnations = [...(group.incarnations ?? []), listedQueue(queue, incarnation)]
+  }
+
   flowOf(ref: string): string {
     return this.table.get('g', groupOf(ref))?.flow ?? ''
   }
@@ -332,7 +348,9 @@ export class FlowGraph implements FlowHooks {
       return
     }
     const body = this.table.get('b', ref)?.bytes
-    const topicId = validator.image.topicIds.get(job.topic)
+    const topicId = this.#isOfDeletedQueue(ref, job)
+      ? undefined
+      : validator.image.topicIds.get(job.topic)
     const count =
       topicId === undefined ? undefined : validator.image.topics.get(topicId)?.partitions.length
     if (body === undefined || topicId === undefined || count === undefined) {
@@ -486,9 +504,23 @@ export class FlowGraph implements FlowHooks {
     else this.#stopChildren(ref, child)
   }
 
-  #list(ref: string, { state, topic }: JobRow, sign: 1 | -1): void {
+  #incarnationOf(ref: string, { topic, incarnation }: JobRow): string | undefined {
+    if (incarnation !== undefined) return incarnation
+    const prefix = listedQueue(queueOf(topic), '')
+    const { incarnations } = this.table.get('g', groupOf(ref)) ?? {}
+    return incarnations?.find((name) => name.startsWith(prefix))?.slice(prefix.length)
+  }
+
+  /** Whether another queue has taken the name of the job's own. */
+  #isOfDeletedQueue(ref: string, job: JobRow): boolean {
+    const { image } = this.round.validator
+    return isReplaced(image, queueOf(job.topic), this.#incarnationOf(ref, job))
+  }
+
+  #list(ref: string, job: JobRow, sign: 1 | -1): void {
+    const { state, topic } = job
     if (state !== 'waiting' && state !== 'dead') return
-    const queue = queueOf(topic)
+    const queue = listedQueue(queueOf(topic), this.#incarnationOf(ref, job))
     const counts = this.table.get('c', queue) ?? { waiting: 0, dead: 0 }
     counts[state] += sign
     this.table.put('c', queue, counts.waiting + counts.dead > 0 ? counts : undefined)
@@ -507,7 +539,11 @@ export class FlowGraph implements FlowHooks {
     const ref = refAt(id, 0)
     const root = this.table.get('j', ref)
     if (root?.state !== 'dead') this.expireIn(id, undefined)
-    else if (this.round.validator.image.topicIds.has(root.topic)) this.expireIn(id, dayMs)
+    else if (
+      this.round.validator.image.topicIds.has(root.topic) &&
+      !this.#isOfDeletedQueue(ref, root)
+    )
+      this.expireIn(id, dayMs)
     else this.cancel(ref, root)
   }
 

@@ -16,6 +16,8 @@ export interface GroupRow extends Sender {
   jobCount: number
   /** The queues of the group or, for a root, of the whole flow. */
   queues: readonly string[]
+  /** The queues of the group's own jobs as they were then, in the form of `listedQueue`. */
+  incarnations?: readonly string[] | undefined
   /** The jobs of the whole flow, in the group of its root, until the flow ends. */
   flowJobCount?: number | undefined
   /** Set until the group is sealed. */
@@ -75,6 +77,8 @@ export interface JobRow {
   children: ChildrenState | undefined
   /** How it ended. */
   end: JobEnd | undefined
+  /** Replaces the group's, once the job is retried in a queue that was created again. */
+  incarnation?: string | undefined
   /** Another job has taken its `uniqueId`, so it cannot be retried. */
   isSuperseded?: true | undefined
   /** The result. */

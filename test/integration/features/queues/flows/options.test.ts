@@ -256,6 +256,7 @@ test('a child whose record is deleted during its backoff fails its parent', asyn
   await on.cluster.advance(3000)
   await on.client.admin.deleteRecords(children.name, [{ partition: 0, before: 1 }])
   await (await children.add('plain')).result()
+  await on.cluster.advance(55_000)
   await expect(parent.result()).rejects.toThrow('without an outcome')
 })
 
@@ -287,3 +288,23 @@ test.each(['completed', 'cancelled'] as const)(
     expect(await queue.counts()).toMatchObject({ completed: 1, dead: 0 })
   },
 )
+
+test('a queue that is created again neither lists nor runs the flow jobs of the deleted one', async () => {
+  const [old, children] = [await on.open(), await on.open()]
+  const waiting = await old.add('waiting', { children: [children.job('c')] })
+  const dead = await old.add('dead', { children: [children.job('unwanted')] })
+  await children.cancel(dead.id.replace(/0$/, '1'))
+  await on.until(old, dead.id, 'dead')
+  expect(await old.counts()).toMatchObject({ waitingChildren: 1, dead: 1 })
+  await on.client.admin.deleteTopic(old.name)
+  await using client = on.cluster.client()
+  const queue = await client.jobs<string>(old.name, { results: true, retry: { when: () => false } })
+  const own = await queue.add('own', { children: [children.job('c', { delayMs: 1e9 })] })
+  expect(await queue.list('waiting-children')).toMatchObject([{ id: own.id }])
+  const runs: string[] = []
+  queue.work(({ value }) => runs.push(value))
+  await using _children = children.work(() => 'done')
+  await expect(queue.result(waiting.id)).rejects.toThrow(`the topic ${old.name} was deleted`)
+  expect(await queue.counts()).toMatchObject({ waitingChildren: 1, dead: 0 })
+  expect([await queue.list('dead'), runs]).toEqual([[], []])
+})
