@@ -32,6 +32,8 @@ const optionNames = [
   'delay',
   'ttl',
   'uniqueId',
+  'deduplicationId',
+  'keyLimits',
   'batches',
 ] as const
 type OptionName = (typeof optionNames)[number]
@@ -39,6 +41,8 @@ const operations = [
   'add',
   'add',
   'add',
+  'addTwin',
+  'addTwin',
   'cancel',
   'retry',
   'retry',
@@ -51,6 +55,8 @@ const operations = [
 ] as const
 /** How long a job that a worker has prefetched may still start, and how long its attempt then takes. */
 const prefetchMs = 1600
+/** The value of a job that only competes for an ID. */
+const twinValue = -1
 const logger = warningsTo(() => undefined)
 
 type Queues = readonly JobQueue<number, number>[]
@@ -63,12 +69,17 @@ interface ModelJob {
   readonly children: ModelJob[]
   /** Its handler adds the children. */
   readonly isDynamic: boolean
-  readonly plan: 'succeeds' | 'fails-briefly' | 'fails-for-long' | 'dies'
+  readonly plan: 'succeeds' | 'fails-briefly' | 'fails-for-long' | 'waits' | 'dies'
   readonly options: FlowJobOptions
   id?: string
   /** What its successful attempts have returned. */
   readonly results: number[]
   isFailed?: boolean
+  waitCount?: number
+  /** The option with which a root excludes other jobs. */
+  exclusion?: { readonly uniqueId: string } | { readonly deduplicationId: string }
+  /** When another job was accepted with that option. */
+  replacedAtMs?: number
   /** A retry has ended its delay. */
   isHastened?: boolean
   /** When it was first seen completed, by a lookup or by its parent. */
@@ -127,9 +138,35 @@ class Run {
 
   async add(): Promise<void> {
     const root = this.#draw(undefined, 0)
-    const unique = root.isDynamic && this.#has('uniqueId') && { uniqueId: `u${root.number}` }
+    const [name, id] = [
+      pick(this.#random, ['uniqueId', 'deduplicationId'] as const),
+      `id${root.number}`,
+    ]
+    if (root.isDynamic && this.#has(name))
+      root.exclusion = name === 'uniqueId' ? { uniqueId: id } : { deduplicationId: id }
     const { optional: _, ...options } = this.#optionsOf(root, this.#queues)
-    root.id = (await this.#queueOf(root).add(root.number, { ...options, ...unique })).id
+    root.id = (await this.#queueOf(root).add(root.number, { ...options, ...root.exclusion })).id
+  }
+
+  /** Adds a job with the `uniqueId` or `deduplicationId` of a root. */
+  async addTwin(): Promise<void> {
+    const holders = this.#roots().filter((one) => one.exclusion !== undefined && one.replacedAtMs === undefined)
+    const root = pickAny(this.#random, holders)
+    if (root?.exclusion === undefined) return
+    const [queue, call] = [this.#queueOf(root), { timeoutMs: 120_000 }]
+    const freeStates =
+      'uniqueId' in root.exclusion ? ['completed', 'dead', 'cancelled'] : ['cancelled']
+    if (this.#random.chance(0.4)) {
+      this.#endangered.add(root)
+      await queue.cancel(root.id ?? '', call)
+    }
+    const wasFree = freeStates.includes((await queue.get(root.id ?? '', call))?.state ?? '')
+    const { isDuplicate } = await queue.add(twinValue, { ...root.exclusion, ...call })
+    if (!isDuplicate) root.replacedAtMs = this.#cluster.nowMs()
+    else if (wasFree) this.violations.push(`job ${root.number} has ended, but keeps its ID`)
+    const hasFlow = (await queue.flow(root.id ?? '', call)) !== undefined
+    if (!isDuplicate && hasFlow && (await queue.retry(root.id ?? '', call)).isRetried)
+      this.violations.push(`job ${root.number} is retried beside its twin`)
   }
 
   async cancel(): Promise<void> {
@@ -194,9 +231,11 @@ class Run {
     for (const worker of this.#workers) if (!worker.isCrashed) worker.requestsLeft = Infinity
     for (const root of this.#roots()) {
       const queue = this.#queueOf(root)
+      if (root.replacedAtMs !== undefined) this.#endangered.add(root)
       const hasEnded = async (): Promise<boolean> => {
         const state = (await queue.get(root.id ?? ''))?.state ?? 'cancelled'
-        if (state === 'dead') await this.#retry(root)
+        if (state === 'dead' && root.replacedAtMs !== undefined) await queue.cancel(root.id ?? '')
+        else if (state === 'dead') await this.#retry(root)
         return state === 'completed' || state === 'cancelled'
       }
       for (let count = 0; !(await hasEnded()); count++) {
@@ -207,6 +246,8 @@ class Run {
         await this.#cluster.advance(2000)
       }
       const job = await queue.get(root.id ?? '')
+      if (root.replacedAtMs !== undefined && 'deduplicationId' in (root.exclusion ?? {}))
+        expect(job?.state, `flow ${root.number} lost its deduplicationId`).not.toBe('completed')
       if (job?.state === 'completed') expect(root.results).toContain(job.result)
       else expect(this.#endangered, `flow ${root.number} was cancelled`).toContain(root)
     }
@@ -254,7 +295,7 @@ class Run {
       isDynamic: isParent && random.chance(0.5),
       plan: random.chance(0.75)
         ? 'succeeds'
-        : pick(random, ['fails-briefly', 'fails-for-long', 'dies', 'dies'] as const),
+        : pick(random, ['fails-briefly', 'fails-for-long', 'waits', 'dies', 'dies'] as const),
       options: {
         ...(depth > 0 && random.chance(0.2) && { optional: true }),
         ...(this.#has('priorities') && random.chance(0.5) && { priority: 'high' }),
@@ -335,6 +376,7 @@ class Run {
     { queues, pause }: { readonly queues: Queues; readonly pause: (ms: number) => Promise<void> },
   ): Promise<number | Waiting> {
     if (worker.isCrashed) throw new Error('crashed')
+    if (running.value === twinValue) return 0
     const job = present(this.#jobs[running.value], 'a job')
     this.#checkStart(job, running)
     this.#running.set(job.number, worker)
@@ -347,6 +389,9 @@ class Run {
       job.isFailed = true
       throw new RetryAfterError(job.plan === 'fails-briefly' ? 500 : 61_000)
     }
+    // More waits than the job has attempts.
+    if (job.plan === 'waits' && (job.waitCount = (job.waitCount ?? 0) + 1) <= 6)
+      throw new RetryAfterError(200, { usesAttempt: false })
     job.results.push(result)
     return result
   }
@@ -365,6 +410,9 @@ class Run {
       'runs twice at once': others.includes(job),
       'runs beside its key':
         this.#has('order') && others.some((other) => keyOf(other) === keyOf(job)),
+      'exceeds the concurrency of its key':
+        this.#hasKeyLimits() && others.filter((other) => keyOf(other) === keyOf(job)).length >= 2,
+      'runs after another job took its ID': nowMs > (job.replacedAtMs ?? Infinity) + prefetchMs,
       'exceeds the concurrency':
         this.#has('concurrency') && others.filter(({ queue }) => queue === job.queue).length >= 3,
       'runs early':
@@ -409,6 +457,9 @@ class Run {
       results: true,
       retry: { attempts: 5, when: (error) => !String(error).includes('dies') },
       ...(this.#has('order') && { orderBy: (number) => number % 3 }),
+      ...(this.#hasKeyLimits() && { keyBy: (number) => number % 3, keyConcurrency: 2 }),
+      ...(this.#has('keyLimits') && { keyRateLimit: { max: 4, intervalMs: 500 } }),
+      ...(this.#has('deduplicationId') && { deduplicationWindowMs: 3_600_000 }),
       ...(this.#has('priorities') && { priorities: { high: 3, normal: 1 } }),
       ...(this.#has('concurrency') && { concurrency: 3 }),
       ...(this.#has('rateLimit') && { rateLimit: { max: 10, intervalMs: 500 } }),
@@ -430,6 +481,11 @@ class Run {
 
   #queueOf({ queue }: ModelJob): Queues[number] {
     return present(this.#queues[queue], 'a queue')
+  }
+
+  /** `orderBy` excludes `keyBy`, and has only the rate limit. */
+  #hasKeyLimits(): boolean {
+    return this.#has('keyLimits') && !this.#has('order')
   }
 
   #has(option: OptionName): boolean {
