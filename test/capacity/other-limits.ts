@@ -17,7 +17,6 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'features/queues/core/api/flows.ts#flowItemCountMax',
     'features/queues/core/flow/flow-table.ts#rowCountMax',
     'features/queues/core/flow/flow-table.ts#cachedWaitsMax',
-    'features/queues/broker/flow/flow-leader.ts#backgroundLoadMax',
     'features/queues/broker/flow/flow-leader.ts#taskCountMax',
     'features/queues/broker/flow/flow-leader.ts#expiryCountMax',
     'features/queues/broker/flow/ticket-discarder.ts#rowCountMax',

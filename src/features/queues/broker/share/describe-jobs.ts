@@ -135,5 +135,6 @@ export async function isJobFinished(
 }
 
 export function isUnfinished(state: StoredJobState | FlowJobState | undefined): boolean {
-  return state !== undefined && !['completed', 'dead', 'cancelled', 'unknown'].includes(state)
+  if (state === 'waiting-children' || state === 'scheduled' || state === 'queued') return true
+  return state === 'waiting' || state === 'running' || state === 'retrying'
 }

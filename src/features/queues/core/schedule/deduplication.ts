@@ -16,12 +16,22 @@ import {
 import { aliasedEntryOf, resolveAlias } from './aliases.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
 import { type Entry, scopeOf } from './entry.ts'
-import { deliveredJobOf, windowEndOf } from './receipts.ts'
+import { outboxIdOf, windowEndOf } from './receipts.ts'
 import { deduplicationKey, type ClockStamp } from './records.ts'
 import { type Round, type StoredEntry } from './round.ts'
 import { timeFor } from './schedule-clock.ts'
+import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { definitionTextOf } from '../settings/stored-definition.ts'
 import { type JobLocation } from './repeating/repeating.ts'
+
+/** Returns where the job of a receipt was delivered. It has an `id` only if it came from an outbox. */
+export function deliveredJobOf(entry: Entry): JobLocation | undefined {
+  const { topic, topicId, partition, receipt } = entry
+  if (receipt?.outcome !== 'delivered' || receipt.offset === undefined) return undefined
+  const id = outboxIdOf(entry)
+  const job = { group: queueOf(topic), topicId, partition, offset: receipt.offset }
+  return id === undefined ? job : { ...job, id }
+}
 
 /** A delivered job that has the ID of an incoming entry. */
 export interface Rival extends JobLocation {

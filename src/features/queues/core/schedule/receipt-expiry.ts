@@ -4,8 +4,9 @@
  */
 import { type Offset } from '../../../../base/id.ts'
 import { isAliasName } from './alias-names.ts'
+import { deliveredJobOf } from './deduplication.ts'
 import { type Entry, type Receipt, type Target } from './entry.ts'
-import { deliveredJobOf, laterReplacement, topicRetentionMsOf } from './receipts.ts'
+import { laterReplacement, topicRetentionMsOf } from './receipts.ts'
 import { type JobLocation } from './repeating/repeating.ts'
 import { type Round, type StoredEntry } from './round.ts'
 

@@ -23,8 +23,6 @@ import { aliasIdOf } from './alias-names.ts'
 import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './repeating/occurrence-headers.ts'
-import { type JobLocation } from './repeating/repeating.ts'
-import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { type ClockStamp } from './records.ts'
 import { dueUpTo } from './schedule-clock.ts'
 
@@ -66,18 +64,9 @@ export function topicRetentionMsOf(
   return isJob && hasRoom ? defaultRetentionMs : 0
 }
 
-function outboxIdOf({ name, headers }: Entry): string | undefined {
+export function outboxIdOf({ name, headers }: Entry): string | undefined {
   const id = aliasIdOf(name) ?? jobIdIn(headers)
   return isOutboxId(id) ? id : undefined
-}
-
-/** Returns where the job of a receipt was delivered. It has an `id` only if it came from an outbox. */
-export function deliveredJobOf(entry: Entry): JobLocation | undefined {
-  const { topic, topicId, partition, receipt } = entry
-  if (receipt?.outcome !== 'delivered' || receipt.offset === undefined) return undefined
-  const id = outboxIdOf(entry)
-  const job = { group: queueOf(topic), topicId, partition, offset: receipt.offset }
-  return id === undefined ? job : { ...job, id }
 }
 
 export function hasWindow({ deduplication }: Entry): boolean {

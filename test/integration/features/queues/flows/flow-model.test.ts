@@ -150,7 +150,9 @@ class Run {
 
   /** Adds a job with the `uniqueId` or `deduplicationId` of a root. */
   async addTwin(): Promise<void> {
-    const holders = this.#roots().filter((one) => one.exclusion !== undefined && one.replacedAtMs === undefined)
+    const holders = this.#roots().filter(
+      (one) => one.exclusion !== undefined && one.replacedAtMs === undefined,
+    )
     const root = pickAny(this.#random, holders)
     if (root?.exclusion === undefined) return
     const [queue, call] = [this.#queueOf(root), { timeoutMs: 120_000 }]
