@@ -947,8 +947,8 @@
       title: records that a worker releases unstarted use no attempt, however often it is redeployed
       mutant:
         - features/queues/core/partition/share-partition.ts
-        - "case 'return':\n        return this.#undoDelivery("
-        - "case 'return': return this.#fail(inFlight, 0, rules) ?? this.#undoDelivery("
+        - "case 'return':\n        return this.#return("
+        - "case 'return': return this.#fail(inFlight, 0, rules) ?? this.#return("
     - file: integration/features/queues/client/queue
       title: the records of a disconnected worker are released within seconds, and that uses an attempt
 
