@@ -117,7 +117,7 @@ const withoutRow = Object.values({
     ...['bench', 'backup restore', 'topic delete-records', 'transaction abort', 'streams reset'],
     ...['group reset-offsets', 'group delete', 'group delete-offsets', 'queue purge'],
     ...['queue pause', 'queue resume', 'queue limits', 'job get', 'job list', 'job cancel'],
-    ...['job counts', 'job retry', 'broker demote', 'broker reinstate'],
+    ...['job counts', 'job retry', 'job show', 'broker demote', 'broker reinstate'],
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
     ...['apply', 'export', 'quorum restore-metadata', 'streams replay'],
     ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],

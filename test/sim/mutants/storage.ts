@@ -24,7 +24,7 @@ export const storageMutants: readonly Mutant[] = [
     ...defaults,
     name: 'segment files are written without waiting for durability',
     file: `${storage}/files/segment-files.ts`,
-    find: 'durable: isDurable, readsCached',
+    find: 'durable: isDurable,\n      readsCached',
     replacement: 'durable: false, readsCached',
   },
   {
