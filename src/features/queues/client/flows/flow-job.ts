@@ -211,7 +211,7 @@ export class GroupWriter {
   /** Returns a promise only if it must wait, which would otherwise cost every job a suspension. */
   #add(node: FlowNode, parent: number | undefined): Promise<unknown> | undefined {
     const encoded = node.encode()
-    if (encoded instanceof Promise)
+    if ('then' in encoded)
       return encoded.then(async (job) => this.#add({ ...node, encode: () => job }, parent))
     const index = this.#sentCount + this.#jobs.length
     if (index >= flowLimits.jobCountMax)
