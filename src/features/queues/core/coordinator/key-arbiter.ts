@@ -31,9 +31,10 @@ type Save = SaveShareStateRequest['partitions'][number]
 type LockCounts = Map<number, { heldCount: number; unstartedCount: number }>
 
 interface Waiter {
-  /** Grows by the level's weight each time another level gets the key. The highest goes next, so none starves. */
-  credit: number
+  /** The records that it was granted, divided by its level's weight. The lowest goes next, so none starves. */
+  served: number
   readonly weight: number
+  /** 0 once its request is granted. It keeps its place, because it will probably ask again. */
   wantedCount: number
   /** When it is expected to repeat its request. */
   askedAtMs: number
@@ -59,6 +60,8 @@ interface Draft extends KeyAccount {
 
 /** A leader repeats its request many times within this. One whose record no member fetches loses its place. */
 const waiterTtlMs = 1000
+/** How far a partition that has asked for little may fall behind. It cannot save up more turns than that. */
+const servedLagMax = 4
 /** Beyond this, the keys that were requested longest ago forget who waits. */
 const contendedKeysMax = 20_000
 
@@ -172,20 +175,28 @@ export class KeyArbiter {
     if ((known?.size ?? 0) === 0 && freeCount >= wantedCount) return wantedCount
     const line = known ?? new Map<string, Waiter>()
     this.#lines.set(name, line)
-    const weight = Math.max(1, save.priority?.weight ?? 1)
-    const fresh = { credit: weight, weight, wantedCount, askedAtMs: nowMs + waitMs }
-    const own = line.getOrInsert(partitionKey(save), fresh)
-    Object.assign(own, { wantedCount, askedAtMs: fresh.askedAtMs })
     for (const [key, { askedAtMs }] of line) if (nowMs - askedAtMs > waiterTtlMs) line.delete(key)
-    const inTurn = [...line.values()].sort((left, right) => right.credit - left.credit)
+    const served = Array.from(line.values(), (waiter) => waiter.served)
+    const own = line.getOrInsert(partitionKey(save), {
+      served: served.length === 0 ? 0 : Math.min(...served),
+      weight: Math.max(1, save.priority?.weight ?? 1),
+      wantedCount,
+      askedAtMs: nowMs,
+    })
+    own.served = Math.max(own.served, Math.max(...served) - servedLagMax)
+    Object.assign(own, { wantedCount, askedAtMs: nowMs + waitMs })
+    const finishOf = (waiter: Waiter): number => waiter.served + 1 / waiter.weight
+    const inTurn = [...line.values()].sort((left, right) => finishOf(left) - finishOf(right))
     let count = freeCount
-    for (const ahead of inTurn.slice(0, inTurn.indexOf(own))) count -= ahead.wantedCount
+    // A partition asks only for what it could start then, so one that waits is also left what it has fallen behind by.
+    for (const ahead of inTurn.slice(0, inTurn.indexOf(own)))
+      if (ahead.wantedCount > 0)
+        count -= Math.max(ahead.wantedCount, Math.floor((own.served - ahead.served) * ahead.weight))
     count = Math.max(0, Math.min(count, wantedCount))
     if (Math.min(count, acquiredCount) === 0) return count
-    line.delete(partitionKey(save))
-    for (const waiter of line.values()) waiter.credit += waiter.weight
-    if (count < wantedCount)
-      line.set(partitionKey(save), { ...fresh, credit: weight, wantedCount: wantedCount - count })
+    own.served += Math.min(count, acquiredCount) / own.weight
+    own.wantedCount -= count
+    if (line.size === 1 && own.wantedCount === 0) line.clear()
     return count
   }
 
