@@ -2,6 +2,8 @@
 import {
   connectorTopic,
   connectorTopicConfigs,
+  ledgerTopic,
+  ledgerTopicConfigs,
 } from '../../../../../../src/cluster/ownership/core/names.ts'
 import { StreamsBuilder } from '../../../../../../src/features/streams/core/topology/builder/streams-builder.ts'
 import { RetryAfterError } from '../../../../../../src/client/handler/retry-policy.ts'
@@ -93,6 +95,7 @@ export async function runApplication(fixture: TieredFixture): Promise<void> {
     partitions: 1,
     config: connectorTopicConfigs,
   })
+  await admin.createTopic(ledgerTopic('outbox'), { partitions: 1, config: ledgerTopicConfigs })
   await admin.schemas.takeOver()
   await admin.schemas.register('reminders-value', { text: '"string"' })
   await admin.schedules.upsert(text('reminders'), 'hourly', { everyMs: 3_600_000, value: 'tick' })

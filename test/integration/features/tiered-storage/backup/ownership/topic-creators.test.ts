@@ -23,6 +23,7 @@ test('every file that creates a topic is one whose topics the application has', 
   ]
   expect(files.filter((file) => !ofUsers.includes(file)).toSorted()).toEqual([
     'features/mirrors/core/controller/sync.ts',
+    'features/postgres/sdk/outbox/ledger.ts',
     'features/postgres/sdk/status-reporter.ts',
     'features/queues/client/admin/dead-letters/dead-letter-topic.ts',
     'features/queues/client/worker/retry-topic.ts',
