@@ -22,7 +22,6 @@ export type WriteResult = WriteRequest | number
 export interface NativeHandle {
   /** Negative without a descriptor, and on Windows. */
   readonly fd: number
-  readonly bytesRead: number
   readonly useUserBuffer: (buffer: Uint8Array) => void
   readonly writev: (request: null, parts: readonly Uint8Array[], areBytes: true) => WriteResult
   writeBuffer: (request: null, bytes: Uint8Array) => WriteResult

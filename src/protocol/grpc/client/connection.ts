@@ -6,7 +6,6 @@
  * Invariant: after the first connection fault nothing more is sent, and all in-flight requests reject with that fault.
  */
 import { type Socket } from 'node:net'
-import { type Duplex } from 'node:stream'
 import {
   Client,
   type ClientUnaryCall,
@@ -65,7 +64,6 @@ import {
   handlingTimeoutKey,
 } from '../metadata-keys.ts'
 import { openCall, fastPathOptions } from '../fast-path/client-call.ts'
-import { DataBypass } from '../bypass/data-bypass.ts'
 import { ConnectWatch } from './connect-watch.ts'
 import { breaksConnection, type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
 import { LinkState, linkSampleMs } from '../../../client/core/link-state.ts'
@@ -89,8 +87,6 @@ export interface GrpcConnectionOptions {
   readonly addresses?: string | undefined
   /** A limit for the name lookup and the TCP handshake that is shorter than the connect timeout. */
   readonly tcpTimeoutMs?: number | undefined
-  /** Whether the data of its stream skips Node's HTTP/2 session (`bypass/`). */
-  readonly usesBypass?: boolean
   /** Called once, when the connection fails or is closed. */
   readonly onClosed: (fault: TransportFault) => void
 }
@@ -136,7 +132,6 @@ export class Connection {
     this.link = new LinkState(livenessLimits[role].silenceMsMax)
     const credentials = createChannelCredentials({
       unrefsSockets: role === 'client',
-      usesBypass: options.usesBypass === true,
       tls,
       onConnected: this.#onConnected.bind(this),
     })
@@ -491,7 +486,7 @@ export class Connection {
 }
 
 interface Connector {
-  connect: (socket: Duplex) => Promise<unknown>
+  connect: (socket: Socket) => Promise<unknown>
 }
 
 /** The private API of grpc-js credentials that this file uses. */
@@ -502,7 +497,6 @@ interface CredentialsInternals {
 interface ChannelCredentialsOptions {
   /** If true, the connection does not keep the process alive. */
   readonly unrefsSockets: boolean
-  readonly usesBypass: boolean
   /** Absent for a plaintext connection. */
   readonly tls?: HandshakeOptions | undefined
   /** Called when the TCP connection is established. */
@@ -522,7 +516,6 @@ interface ChannelCredentialsOptions {
  */
 function createChannelCredentials({
   unrefsSockets,
-  usesBypass,
   tls,
   onConnected,
 }: ChannelCredentialsOptions): ChannelCredentials {
@@ -533,19 +526,16 @@ function createChannelCredentials({
   const internals = channelCredentials as unknown as CredentialsInternals
   const create = internals._createSecureConnector?.bind(channelCredentials)
   if (create === undefined) return channelCredentials
-  const streamOf = (socket: Socket): Duplex =>
-    usesBypass ? new DataBypass(socket, 'client').stream : socket
   internals._createSecureConnector = (...args) => {
     const connector = create(...args)
     const connect = connector.connect.bind(connector)
-    connector.connect = async (connected) => {
-      const socket = connected as Socket // grpc-js passes the socket that it has opened
+    connector.connect = async (socket) => {
       onConnected(socket)
       if (unrefsSockets) unrefSocket(socket)
-      if (tls === undefined) return connect(streamOf(socket))
+      if (tls === undefined) return connect(socket)
       const encrypted = await encrypt(socket, tls)
       if (unrefsSockets) unrefSocket(encrypted)
-      return { socket: streamOf(encrypted), secure: true }
+      return { socket: encrypted, secure: true }
     }
     return connector
   }

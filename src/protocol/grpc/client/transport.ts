@@ -25,7 +25,7 @@ import {
 import { type ClientTls } from '../../../host/tls/client-handshake.ts'
 import { Connection } from './connection.ts'
 import type { ClientAuthenticator } from '../auth/client-authenticator.ts'
-import { usesFastPath, warnOfUntestedGrpc } from '../fast-path/grpc-version.ts'
+import { warnOfUntestedGrpc } from '../fast-path/grpc-version.ts'
 
 export interface GrpcTransportOptions {
   readonly clock: Clock
@@ -118,7 +118,6 @@ class GrpcChannel implements ChannelPort {
    */
   #control: GrpcChannel | undefined
   #hasCarriedRecords = false
-  #hasReplicated = false
   #peer: HelloAnswer | undefined
   /** Connections in a row on which the peer never responded. */
   #failureCount = 0
@@ -139,7 +138,6 @@ class GrpcChannel implements ChannelPort {
   ): void {
     const hasRecords = recordApis.has(api)
     this.#hasCarriedRecords ||= hasRecords
-    this.#hasReplicated ||= api === 'replica-fetch'
     const control = hasRecords ? undefined : this.#controlChannel()
     if (control !== undefined) {
       control.submit(api, request, options, listener)
@@ -213,7 +211,6 @@ class GrpcChannel implements ChannelPort {
       authenticator: authenticatorFor?.(this.#options.listener),
       addresses: this.#rotation?.take(),
       tcpTimeoutMs: isReconnect ? reconnectTimeoutMs(this.#failureCount) : undefined,
-      usesBypass: usesFastPath && this.#hasReplicated,
       onClosed: (fault) => {
         const { code, message } = fault
         if (isSilence(fault)) this.#rotation?.advance()

@@ -5,10 +5,9 @@
 import { randomUUID } from 'node:crypto'
 import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Stream, OutgoingHttpHeaders } from 'node:http2'
-import type { Readable, Writable } from 'node:stream'
+import type { Readable } from 'node:stream'
 import type { ChannelOptions, Client, ClientDuplexStream, Metadata } from '@grpc/grpc-js'
 import { readDirectly } from '../../../host/system/sockets/direct-reads.ts'
-import { bypassFor } from '../bypass/data-bypass.ts'
 import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
 import { frameBytesMax } from '../limits.ts'
 import { callIdKey } from '../metadata-keys.ts'
@@ -53,7 +52,8 @@ export function openCall<M>(
   const call = client.makeBidiStreamRequest(path, asBuffer, decode, metadata)
   let send = writeQueued(call)
   connecting.set(id, (stream) => {
-    send = carryMessages(call, stream, decode, path)
+    send = writeDirectly(call, stream)
+    readMessages(call, stream, decode)
   })
   call.once('status', () => connecting.delete(id))
   return {
@@ -71,12 +71,11 @@ function onStreamCreated(message: unknown): void {
   connecting.delete(id)
 }
 
-function carryMessages(
-  call: Readable & Writable,
+function readMessages(
+  call: Readable,
   stream: Http2Stream,
   decode: (bytes: Buffer) => unknown,
-  path: string,
-): SendMessage {
+): void {
   const push = stream.push.bind(stream)
   const reader = new MessageReader({
     messageBytesMax: frameBytesMax,
@@ -90,12 +89,10 @@ function carryMessages(
     freeSpace: reader.freeSpace.bind(reader),
     onFilled: reader.fill.bind(reader),
   }
-  const isFlowing = (): boolean => !reader.hasFallenBack
-  if (!readDirectly(stream, target, isFlowing))
-    stream.push = (chunk: Buffer | null) => {
-      if (chunk === null || reader.hasFallenBack) return push(chunk)
-      reader.push(chunk)
-      return true
-    }
-  return writeDirectly(call, stream, bypassFor(stream, path)?.claim(stream, target, isFlowing))
+  if (readDirectly(stream, target, () => !reader.hasFallenBack)) return
+  stream.push = (chunk: Buffer | null) => {
+    if (chunk === null || reader.hasFallenBack) return push(chunk)
+    reader.push(chunk)
+    return true
+  }
 }

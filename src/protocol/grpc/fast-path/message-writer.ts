@@ -29,8 +29,6 @@ const pooledBytesMax = freeBytesMax / 2
  */
 export type SendMessage = (message: WireMessage, onSent: () => void) => void
 
-type StreamWriter = Pick<Http2Writer, 'backlogBytes' | 'write'>
-
 /** Returns a function that sends through the call's write queue, where a message may wait for a long time. */
 export function writeQueued(call: Writable): SendMessage {
   return (message, onSent) => {
@@ -44,11 +42,8 @@ export function writeQueued(call: Writable): SendMessage {
  * releases one message at a time, and those are written directly too. grpc-js must not complete a write before it has
  * passed it to the stream.
  */
-export function writeDirectly(
-  call: Writable,
-  stream: Http2Stream,
-  writer: StreamWriter = new Http2Writer(stream),
-): SendMessage {
+export function writeDirectly(call: Writable, stream: Http2Stream): SendMessage {
+  const writer = new Http2Writer(stream)
   const enqueue = writeQueued(call)
   const writeWithGrpc = call._write.bind(call)
   call._write = (message: WireMessage, encoding, onSent) => {
@@ -79,7 +74,7 @@ export function framesOf(messages: readonly WireMessage[]): Uint8Array {
 }
 
 /** Returns false if the message cannot be copied. */
-function tryWrite(writer: StreamWriter, message: WireMessage, onSent: () => void): boolean {
+function tryWrite(writer: Http2Writer, message: WireMessage, onSent: () => void): boolean {
   const isEncoded = message instanceof EncodedMessage
   let frame: Uint8Array
   let references: readonly ReferencedSlice[] = []

@@ -5,7 +5,6 @@
 import { Metadata, type ServerDuplexStream, type ServerWritableStream } from '@grpc/grpc-js'
 import { readDirectly, type ReadTarget } from '../../../host/system/sockets/direct-reads.ts'
 import { watchFlow } from '../../../host/system/sockets/skip-read-queue.ts'
-import { bypassFor } from '../bypass/data-bypass.ts'
 import type { WireMessage } from '../codec/wire-message.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
 import { usesFastPath } from './grpc-version.ts'
@@ -49,9 +48,7 @@ export function useFastPath<M>(
     onFilled: (count, space) => stream.emit('data', space.subarray(0, count)),
   }
   readDirectly(stream, target, watchFlow(stream))
-  const isFlowing = (): boolean => stream.readableFlowing === true && stream.readableLength === 0
-  const writer = bypassFor(stream, call.getPath())?.claim(stream, target, isFlowing)
-  return writeDirectly(call, stream, writer)
+  return writeDirectly(call, stream)
 }
 
 /**

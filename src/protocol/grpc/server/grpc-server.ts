@@ -19,9 +19,6 @@ import type { ConnectionMemory } from '../../listener/memory-pool.ts'
 import { undecoded } from './admission.ts'
 import { type CallFrame, readCallFrame } from '../codec/frame.ts'
 import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
-import { peekFirstBytes } from '../../listener/bind.ts'
-import { asksForBypass, DataBypass } from '../bypass/data-bypass.ts'
-import { usesFastPath } from '../fast-path/grpc-version.ts'
 import { useFastPath } from '../fast-path/server-call.ts'
 import { type Drainable, healthService, registerHealth } from './health.ts'
 import {
@@ -84,7 +81,6 @@ export class GrpcServer {
   readonly #streams = new Set<Drainable>()
   readonly #pubSub: PubSubServer | undefined
   readonly #injector: ConnectionInjector
-  readonly #offersBypass: boolean
 
   constructor(options: GrpcServerOptions) {
     const { memoryPool, flowControl } = options
@@ -129,7 +125,6 @@ export class GrpcServer {
       sessions.watch(http2Server)
       if (options.reserve !== undefined) screenReservedCalls(http2Server, options.reserve)
     }
-    this.#offersBypass = usesFastPath && listen.apis.includes('replica-fetch')
     this.#server = server
     this.#sessions = sessions
   }
@@ -138,15 +133,8 @@ export class GrpcServer {
   accept(socket: Socket): void {
     this.#sockets.add(socket)
     socket.once('close', () => this.#sockets.delete(socket))
-    if (!this.#offersBypass) this.#injector.injectConnection(socket)
-    else if (socket.readableLength > 0) this.#inject(socket)
-    else peekFirstBytes(socket, this.#inject.bind(this, socket))
+    this.#injector.injectConnection(socket)
     sampler.watchForSilence(socket, livenessLimits.server.silenceMsMax, () => socket.destroy())
-  }
-
-  #inject(socket: Socket): void {
-    const stream = asksForBypass(socket) ? new DataBypass(socket, 'server').stream : socket
-    this.#injector.injectConnection(stream)
   }
 
   /** Stops accepting new calls. */

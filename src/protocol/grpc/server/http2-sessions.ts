@@ -17,7 +17,6 @@ import { principalOf } from '../../../host/tls/tls-acceptor.ts'
 import { handshakeMsMax, unauthenticatedFrameBytesMax } from '../../listener/limits.ts'
 import type { PendingConnections } from '../../listener/pending-connections.ts'
 import { raiseWindow, sendSignOfLife, windowAnnouncer } from '../http2-internals.ts'
-import { bypassOf } from '../bypass/data-bypass.ts'
 import { UploadMeter } from './upload-meter.ts'
 
 export interface Http2SessionsOptions {
@@ -100,7 +99,6 @@ export class Http2Sessions {
 
   #onSession(session: ServerHttp2Session): void {
     const { clock, memoryPool, pendingConnections } = this.#options
-    identifyIfBypassed(session)
     const peer = peerOf(session)
     const memory = memoryPool.open({ requiresSasl: pendingConnections.has(peer) })
     const flowState = newConnectionFlow(windowAnnouncer(session))
@@ -119,15 +117,6 @@ export class Http2Sessions {
       if (this.#byPeer.get(peer)?.session === session) this.#byPeer.delete(peer)
     })
   }
-}
-
-/** Gives the stand-in for a bypassed socket the identity of the real one, which grpc-js reads too. */
-function identifyIfBypassed(session: Http2Session): void {
-  const socket = bypassOf(session)?.socket
-  if (socket === undefined) return
-  const { remoteAddress: address, remotePort: port, remoteFamily: family } = socket
-  const principal = principalOf(socket)
-  Object.assign(session.socket, { _peername: { address, port, family }, principal })
 }
 
 function peerOf(session: Http2Session): string {
