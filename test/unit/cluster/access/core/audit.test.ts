@@ -43,22 +43,28 @@ async function samplesOf(api: ApiName): Promise<readonly (readonly [object, obje
   return fc.sample(fc.tuple<[object, object]>(request, response), { seed: 1, numRuns: 25 })
 }
 
-/** Applies `change` to each item of the response's arrays. */
-function withItems(response: object, change: (item: object) => object): object {
+/** Applies `change` to each item of a message's arrays. */
+function withItems(message: object, change: (item: object) => object): object {
   const changed = (item: unknown): unknown =>
     typeof item === 'object' && item !== null ? change(item) : item
-  const fields = Object.entries(response).map(([name, value]: [string, unknown]) => [
+  const fields = Object.entries(message).map(([name, value]: [string, unknown]) => [
     name,
     Array.isArray(value) ? value.map(changed) : value,
   ])
   return Object.fromEntries(fields) as object
 }
 
+/** Turns a client's routine request into an operator's: an offset commit into a reset, and a flow's step into a cancellation. */
+function asAdministrative(api: ApiName, request: object): object {
+  if (api === 'change-flows') return withItems(request, (item) => ({ ...item, action: 'cancel' }))
+  return { ...request, member: undefined, transaction: undefined }
+}
+
 test.each(changing)('%s produces audit events for its changes', async (api) => {
   const events = (await samplesOf(api)).flatMap(([request, response]) =>
     eventsOf(
       api,
-      { ...request, member: undefined, transaction: undefined }, // turns an offset commit into a reset
+      asAdministrative(api, request),
       withItems(response, (item) => ({ ...item, error: undefined })),
     ),
   )
