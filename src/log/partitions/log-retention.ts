@@ -109,6 +109,7 @@ function planLogStart(
   return deps.plan(hosted, hosted.appendTimes.segments(), {
     retentionMs: config['retention.ms'],
     retentionBytes: config['retention.bytes'],
+    timestampType: config['message.timestamp.type'],
     highWatermark: deps.limitRemoval?.(hosted, committed) ?? committed,
     ageOf,
   })

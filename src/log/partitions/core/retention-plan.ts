@@ -24,6 +24,8 @@ export const futureMsMax = 3_600_000
 export interface Retention {
   readonly retentionMs: number
   readonly retentionBytes: number
+  /** With `LogAppendTime`, a timestamp after the append came from a clock that was ahead, and is not waited for. */
+  readonly timestampType?: 'CreateTime' | 'LogAppendTime'
   /** Records at or above this offset are never deleted. */
   readonly highWatermark: Offset
   /** Records at or above this offset are unfinished jobs or dead-letter records, which neither limit deletes. */
@@ -46,11 +48,16 @@ export function segmentAgeMs(segment: SegmentTimes, ageOf: AgeOf): number {
 /** Returns the new log start offset, or undefined if nothing is deleted. `segments` is ordered oldest first. */
 export function planRetention(
   segments: readonly RetainedSegment[],
-  { retentionMs, retentionBytes, highWatermark, ageOf, spareFrom = Infinity }: Retention,
+  retention: Retention,
 ): Offset | undefined {
+  const { retentionMs, retentionBytes, highWatermark, ageOf, spareFrom = Infinity } = retention
   const candidates = segments.filter(({ next }) => next <= highWatermark)
+  const timesOf = (segment: RetainedSegment): SegmentTimes =>
+    retention.timestampType === 'LogAppendTime' && segment.appendedAtMs !== undefined
+      ? { ...segment, maxTimestampMs: -1 }
+      : segment
   const isExpired = (segment: RetainedSegment): boolean =>
-    retentionMs >= 0 && segmentAgeMs(segment, ageOf) > retentionMs
+    retentionMs >= 0 && segmentAgeMs(timesOf(segment), ageOf) > retentionMs
   // Query every segment, because the first query starts tracking its age.
   const expired = candidates.map((segment) => isExpired(segment) && segment.next <= spareFrom)
   const firstUnexpired = candidates.findIndex(

@@ -193,8 +193,9 @@ export class TierMaintenance {
     const ageOf = this.#totalAges.at(time.now())
     const parts = retainedParts(manifest, hosted.appendTimes.segments())
     const highWatermark = this.#deps.limitRemoval(hosted, leader.highWatermark())
-    const start =
-      this.#deps.planRetention(hosted, parts, { ...total, highWatermark, ageOf }) ?? manifest.start
+    const timestampType = hosted.config()['message.timestamp.type']
+    const retention = { ...total, timestampType, highWatermark, ageOf }
+    const start = this.#deps.planRetention(hosted, parts, retention) ?? manifest.start
     const keepMs = dynamicSetting(image(), nodeConfig, 'remote.log.keep.after.delete.ms')
     const setAside = manifest.setAside.filter(
       ({ name, atMs }) => ageOf(name, atMs) < keepMs || !isConfirmed,
@@ -259,7 +260,9 @@ export class TierMaintenance {
     const from = hosted.log.startOffset()
     const highWatermark = minOffset(leader.highWatermark(), endOf(manifest))
     const segments = hosted.appendTimes.segments()
-    const planned = planRetention(segments, { ...policy.local, highWatermark, ageOf })
+    const timestampType = hosted.config()['message.timestamp.type']
+    const retention = { ...policy.local, timestampType, highWatermark, ageOf }
+    const planned = planRetention(segments, retention)
     // Until the metadata marks the store as required, a later leader without a store would treat the local start offset
     // as the log start offset.
     const retained = isStoreRequired(image()) ? planned : undefined

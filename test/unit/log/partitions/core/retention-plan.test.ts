@@ -31,6 +31,16 @@ test('expired segments are deleted in order, up to the first unexpired one', () 
   expect(planRetention(segments, { ...unlimited, retentionMs: 5999 })).toBe(30)
 })
 
+test('retention waits for a producer’s timestamp, but not for that of a broker whose clock was set back', () => {
+  const first = present(segments[0], 'a segment')
+  const ahead = [{ ...first, appendedAtMs: 1000, maxTimestampMs: 1_500_000 }]
+  const plan = (timestampType: 'CreateTime' | 'LogAppendTime', retentionMs: number) =>
+    planRetention(ahead, { ...unlimited, retentionMs, timestampType })
+  expect(plan('CreateTime', 7000)).toBeUndefined()
+  expect(plan('LogAppendTime', 7000)).toBe(10)
+  expect(plan('LogAppendTime', 8000)).toBeUndefined()
+})
+
 test('a segment that compaction emptied expires with the next one', () => {
   const [first, ...others] = segments
   const emptied = [{ ...present(first, 'a segment'), maxTimestampMs: -1 }, ...others]
