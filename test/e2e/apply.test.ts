@@ -3,8 +3,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
+import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { WebApi } from '../processes/web-api.ts'
 
 test('apply is idempotent, validates first, prunes on request, and restores an export', async () => {
   const settings = {
@@ -103,4 +106,48 @@ test('a pipeline applies several inputs, detects drift, and prunes only its scop
   expect(removed.stderr).toContain('--principal is given more than once')
   const rest = await run(`acl remove ${acl} --consumer --group g --json`)
   expect(JSON.parse(rest.stdout)).toMatchObject([{ name: 'other' }, { name: 'g' }])
+})
+
+test('limits per key are shown, and survive a change of another limit, in the CLI, the API and apply', async () => {
+  await using running = await startTemporaryCluster({ nodeCount: 1 })
+  const { bootstrap } = running
+  const api = new WebApi(running.status.nodes[0]?.http ?? '')
+  const run = async (line: string, input = '') => {
+    const done = await sluice([...line.split(' '), '--bootstrap', bootstrap], { input })
+    expect(done.status, done.stderr).toBe(0)
+    return done.stdout
+  }
+  const perKey = { keyConcurrency: 3, keyRateLimit: { max: 5, intervalMs: 2000 } }
+  const expectLimits = async (others: object) => {
+    expect(await api.call('GET /groups/{group}/limits', { name: 'mails' })).toMatchObject({
+      ...perKey,
+      keyOrdered: false,
+      ...others,
+    })
+  }
+  await using client = new Client({ bootstrap })
+  await client.jobs<string>('mails', { keyBy: (to) => to, ...perKey })
+  expect(await run('queue limits mails --concurrency 10')).toContain(
+    'Concurrency per key: 3. Rate limit per key: 5 in 2000 ms.',
+  )
+  await expectLimits({ concurrency: 10 })
+  const rateLimit = { max: 100, intervalMs: 1000 }
+  await api.call('PATCH /groups/{group}/limits', { name: 'mails', input: { rateLimit } })
+  await expectLimits({ concurrency: 10, rateLimit })
+
+  const exported = await run('export')
+  expect(exported).toMatch(/sluice\.share\.key\.rate\.interval\.ms: \W?2000/)
+  const edited = exported.replace(/(?<=sluice\.share\.concurrency: \W?)10/, '20')
+  await run('apply -f - --prune --yes', edited)
+  await expectLimits({ concurrency: 20, rateLimit })
+  await run('apply -f -', 'groups: { mails: { sluice.share.concurrency: 30 } }')
+  await expectLimits({ concurrency: 30, rateLimit })
+
+  await api.call('PATCH /groups/{group}/limits', { name: 'mails', input: { keyConcurrency: 1 } })
+  await expectLimits({ keyConcurrency: 1 })
+  expect(JSON.parse(await run('queue limits mails --key-rate off --json'))).toMatchObject({
+    concurrency: 30,
+    keyConcurrency: 1,
+    keyRateLimit: null,
+  })
 })
