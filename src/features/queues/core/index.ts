@@ -4,6 +4,7 @@
  */
 export { type ShareStart } from './api/share-groups.ts'
 export { truncateJobBackup } from './coordinator/job-backup.ts'
+export { renewIncarnations } from './flow/queue-incarnations.ts'
 export { decodeShare, encodeShare, initialShare, shareLag } from './partition/saved-share.ts'
 export { keyTypes } from './schedule/records.ts'
 export { ScheduledTally } from './schedule/scheduled-tally.ts'

@@ -1,5 +1,6 @@
 /** Counts the scheduled records and deduplication windows, and lists the schedules of some topics, from the records of `__scheduled` in a backup. */
 import { decodeRow, isRowOf, rowNameOf } from '../flow/flow-rows.ts'
+import { queueOfListed } from '../flow/queue-incarnations.ts'
 import { decodeEntry } from './entry.ts'
 import { hasWindow } from './receipts.ts'
 import { scheduleCodec } from './records.ts'
@@ -16,8 +17,8 @@ export class ScheduledTally {
   readonly #topics: ReadonlySet<string>
   /** By partition and entry ID. Only a schedule has a name. */
   readonly #entries = new Map<string, Tallied>()
-  /** By queue and partition. */
-  readonly #flowCounts = new Map<string, Map<number, number>>()
+  /** By queue, and then by partition and incarnation. */
+  readonly #flowCounts = new Map<string, Map<string, number>>()
   #byTopic: ReadonlyMap<string, readonly Tallied[]> | undefined
 
   constructor(topics: ReadonlySet<string>) {
@@ -44,10 +45,14 @@ export class ScheduledTally {
   }
 
   #replayFlow(partition: number, key: Uint8Array, value: Uint8Array | undefined): void {
-    const queue = isRowOf('c', key) ? rowNameOf(key) : undefined
-    if (queue === undefined || !this.#topics.has(queue)) return
+    if (!isRowOf('c', key)) return
+    const name = rowNameOf(key)
+    const queue = queueOfListed(name)
+    if (!this.#topics.has(queue)) return
     const { waiting = 0, dead = 0 } = value === undefined ? {} : decodeRow('c', value)
-    this.#flowCounts.getOrInsertComputed(queue, () => new Map()).set(partition, waiting + dead)
+    this.#flowCounts
+      .getOrInsertComputed(queue, () => new Map())
+      .set(`${partition} ${name}`, waiting + dead)
   }
 
   /** The jobs of a queue that only their flows have, because they wait for children or are dead. */

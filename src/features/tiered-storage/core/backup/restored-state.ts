@@ -18,6 +18,7 @@ import {
   encodeShare,
   initialShare,
   keyTypes,
+  renewIncarnations,
   type ShareStart,
   truncateJobBackup,
 } from '../../../queues/core/index.ts'
@@ -76,6 +77,7 @@ function rewriteScheduled(record: RecordView, newIds: NewTopicIds): void {
     if (id !== undefined) bytes.set(uuidToBytes(id))
   }
   if (key?.[0] === keyTypes.deduplication) replaceId(key.subarray(1))
+  else if (key?.[0] === keyTypes.flow) renewIncarnations(key, value, newIds.ids)
   // A delivery batch has a producer ID of the source cluster. Under an unknown key type it is skipped, and its entries
   // are delivered again.
   else if (key?.[0] === keyTypes.delivery) key[0] = 0

@@ -55,6 +55,45 @@ test('a restored cluster continues waiting, suspended and dead flows with their 
   ])
 })
 
+test('a queue that is created again before or after a restore has no flow jobs of the deleted one', async () => {
+  const settings = { ...flowSettings, 'remote.log.storage.url': 's3://test', 'backup.topics': '.*' }
+  const open = async (client: Client, name: string) => client.jobs<string>(name, { version: 1 })
+  const names = ['before', 'after', 'kept']
+  await using lost = await startCluster(1, { settings })
+  const source = lost.client()
+  const leaves = await open(source, 'leaves')
+  // These queues never get a record, so a restore gives them no origins.
+  for (const name of names) {
+    const queue = await open(source, name)
+    await queue.add('waiting', { children: [leaves.job('wanted')] })
+    const { id } = await queue.add('dead', { children: [leaves.job('unwanted')] })
+    await leaves.cancel(id.replace(/0$/, '1'))
+  }
+  await source.admin.deleteTopic('before')
+  await open(lost.client(), 'before')
+  const backup = await lost.backup()
+
+  await using restored = await startCluster(1, { settings })
+  await restored.restore(backup)
+  const client = restored.client()
+  await client.admin.deleteTopic('after')
+  const runs: string[] = []
+  const queues = await Promise.all(names.map(async (name) => open(client, name)))
+  for (const queue of queues) queue.work(() => runs.push(queue.name))
+  ;(await open(client, 'leaves')).work(() => 'done')
+  await restored.advance(10_000)
+  const dead = queues.map(async (queue) => [
+    (await queue.counts()).dead,
+    (await queue.list('dead')).length,
+  ])
+  expect(await Promise.all(dead)).toEqual([
+    [0, 0],
+    [0, 0],
+    [1, 1],
+  ])
+  expect(runs).toEqual(['kept'])
+})
+
 /** Returns what follows `SECRET-` in the files and databases of the first node. */
 function secretsOn(cluster: TestCluster): readonly string[] {
   const { disk } = cluster.parts().cluster.nodes[0]?.machine ?? {}

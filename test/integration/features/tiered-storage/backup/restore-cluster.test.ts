@@ -307,6 +307,25 @@ test('a restore of one topic names its lost deduplication windows, and delayed I
   await withTieredCluster(1, check, small)
 })
 
+test('a restore of one queue names the jobs that only its flows had', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    const { admin, client, on } = fixture
+    const queue = await client.jobs('jobs', { partitions: 1 })
+    await queue.add('parent', { children: [queue.job('child')] })
+    await on.sleep(500)
+    await enableBackups(fixture, 'jobs')
+    await nextPoint(fixture)
+    const from = await openPoint(frozenStore(new Map(fixture.store.objects)), on.cluster.clock, -1)
+    await admin.deleteTopic(jobs)
+    const source = from.point.document.topics.find(({ name }) => name === 'jobs')
+    const done = await restoreUnit(client, { ...from, topic: present(source, 'jobs') }, options)
+    expect(JSON.stringify(done.map(({ notRestored }) => notRestored))).toContain(
+      'had 1 waiting or dead job in flows',
+    )
+  }
+  await withTieredCluster(1, check, small)
+})
+
 test('a restored queue knows its purged jobs, and retention spares its waiting ones', async () => {
   const check = async (fixture: TieredFixture): Promise<void> => {
     const { admin, client, on } = fixture
