@@ -62,7 +62,7 @@ const actor = moduleOf(`
     if (value === 'exit') process.exit(3)
     if (value === 'grow') for (const kept = []; ; ) kept.push(new Array(10_000).fill(0))
     if (value === 'uncaught') await new Promise(() => setTimeout(() => { throw new Error('stray') }))
-    if (value === 'later') setTimeout(() => { throw new Error('after the job') }, 200)
+    if (value === 'later') new BroadcastChannel('fail').onmessage = () => { throw new Error('after the job') }
     return value === 'map' ? new Map() : threadId
   }`)
 
@@ -128,6 +128,9 @@ test('a thread that fails between jobs is replaced and reported, and a result wi
   const { queue, ended } = await open()
   await using _worker = queue.work(actor)
   expect((await ended('later'))?.state).toBe('completed')
+  const channel = new BroadcastChannel('fail')
+  channel.postMessage('now')
+  channel.close()
   await expect.poll(() => warnings.join(), soon).toMatch(/is replaced: .*after the job/)
   expect((await ended('map'))?.resultError).toMatch(/cannot be stored as JSON: .*Map/)
 })
@@ -198,6 +201,65 @@ test('a batch in a thread settles each job, also when it then exceeds its time l
     { result: 'a1' },
     { lastError: expect.stringContaining('only b') as unknown },
     { lastError: expect.stringContaining('handlerTimeoutMs') as unknown },
+  ])
+})
+
+/** A module whose own client describes the children, in the queue `leaves`. */
+function parentModule(leaves: string, handler: string): URL {
+  return moduleOf(`
+    import { Client } from '${sdk}'
+    const leaves = await new Client({ bootstrap: '${running.bootstrap}' }).jobs('${leaves}')
+    export default ${handler}`)
+}
+
+test('a parent in a thread adds children in steps, and reads their results page by page', async () => {
+  const [{ queue, ended }, { queue: leaves }] = [await open(), await open()]
+  await using _leaves = leaves.work(
+    async ({ value, children }) => {
+      if (value === 'bad') throw new Error('no good')
+      return value + (await Array.fromAsync(children.results(leaves))).join('')
+    },
+    { concurrency: 100 },
+  )
+  const handler = `async ({ value, step, waitFor, children, childrenOf }) => {
+    function* wide() { for (let at = 0; at < 1001; at++) yield leaves.job(String(at)) }
+    async function* last() {
+      const results = await Array.fromAsync(children.results(leaves))
+      yield leaves.job(results.at(-1), { chain: [leaves.job('a'), leaves.job('b')], children: [leaves.job('c')] })
+      yield leaves.job('bad', { optional: true })
+    }
+    if (value === 'invalid') return waitFor([leaves.job('x', { priority: 'none' })])
+    if (step < 2) return waitFor(step === 0 ? wide() : last())
+    const outcomes = await Array.fromAsync(children.of(leaves.name), (one) => one.result ?? one.state)
+    return [childrenOf(1).count, ...outcomes]
+  }`
+  await using _parents = queue.work(parentModule(leaves.name, handler))
+  expect(await ended('root')).toMatchObject({ result: [1001, '1000bac', 'dead'] })
+  expect((await ended('invalid'))?.lastError).toMatch(/has no priority none/)
+})
+
+test('the parents of a batch in a thread wait, fail and continue separately', async () => {
+  const [{ queue }, { queue: leaves }] = [await open(), await open()]
+  const jobs = await queue.addMany(['completes', 'returns', 'invalid', 'plain'])
+  await using _leaves = leaves.work(({ value }) => value.toUpperCase())
+  const handler = `async (jobs) => {
+    for (const job of jobs)
+      if (job.value === 'plain' || job.step > 0) job.complete(await Array.fromAsync(job.children.results(leaves)))
+      else {
+        job.waitFor([job.value === 'invalid' ? 'text' : leaves.job(job.value)])
+        if (job.value === 'completes') job.complete()
+      }
+  }`
+  await using _parents = queue.workBatch(parentModule(leaves.name, handler), {
+    size: 4,
+    waitMs: 50,
+  })
+  await expect.poll(async () => queue.counts(), soon).toMatchObject({ completed: 3, dead: 1 })
+  expect(await Promise.all(jobs.map(async ({ id }) => queue.get(id)))).toMatchObject([
+    { result: ['COMPLETES'] },
+    { result: ['RETURNS'] },
+    { lastError: expect.stringContaining('a child must be') as unknown },
+    { result: [] },
   ])
 })
 

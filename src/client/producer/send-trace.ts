@@ -3,7 +3,14 @@
  * process is not instrumented.
  */
 import { type RecordInput } from '../core/partition-queue.ts'
-import { endWith, type OperationTarget, type Span, type Tracer } from '../../ports/tracer.ts'
+import {
+  endWith,
+  type Operation,
+  type OperationTarget,
+  type Span,
+  type Tracer,
+} from '../../ports/tracer.ts'
+import { type RecordHeader } from '../../protocol/core/record/batch-writer.ts'
 import { type ClientPorts } from '../cluster/cluster-view.ts'
 import { type ScheduledResult, type SendResult } from '../records.ts'
 import { type BytesTopic, topic } from '../topic-handle.ts'
@@ -67,17 +74,26 @@ export function sendManyTraceOf(
   const encode: SendManyHost['encode'] = (handle, record, wallMs) => {
     const input = host.encode(handle, record, wallMs)
     recordCount += 1
-    if (span.link(input.headers)) return input
-    const created = span.create({ topic: handle.name, ...factsOf(input) })
-    const added = created.headers()
-    created.end()
-    span.link(added)
-    return withHeaders(input, added, handle.name)
+    const added = createdHeaders(span, { topic: handle.name, ...factsOf(input) })
+    return added.length === 0 ? input : withHeaders(input, added, handle.name)
   }
   return {
     host: { ...host, encode },
     follow: async (accepted) => endWith(span, accepted, () => ({ recordCount })),
   }
+}
+
+/** Adds a record to the span of a batch. Returns the headers of its `create` span, or none if it carries a context. */
+export function createdHeaders(
+  span: Span,
+  record: Omit<Operation, 'name'>,
+): readonly RecordHeader[] {
+  if (span.link(record.headers ?? [])) return []
+  const created = span.create(record)
+  const added = created.headers()
+  created.end()
+  span.link(added)
+  return added
 }
 
 function tracerFor({ diagnostics }: ClientPorts, to: GivenTopic): Tracer | undefined {

@@ -45,6 +45,14 @@ export interface PoolSpec {
   readonly onReplaced: (reason: string) => void
 }
 
+/** The data of a job, which is cloned for its thread. */
+export interface PooledFields {
+  readonly id: string
+  readonly value: unknown
+  readonly priority: string
+  readonly timestampMs: number
+}
+
 interface PooledAttempt {
   readonly signal: AbortSignal
   readonly attempt: number
@@ -57,9 +65,10 @@ interface PooledSettlement {
   readonly fail: (error: unknown) => void
 }
 
-/** A job of one call. `fields` are cloned for the thread. */
+/** A job of one call. */
 export interface PooledJob extends Omit<PooledAttempt, 'signal'> {
-  readonly fields: object
+  /** The job as a handler on the main thread would receive it. */
+  readonly job: PooledFields
   readonly batched?: PooledSettlement
 }
 
@@ -71,9 +80,9 @@ export interface HandlerPool {
   /** Starts the threads. `fail` is called if the module cannot be loaded. */
   readonly start: (fail: (error: SluiceError) => void) => void
   /** The handlers of `work` and `workBatch`. When their signal aborts, they end the thread. */
-  readonly run: (job: object, context: PooledAttempt) => Promise<unknown>
+  readonly run: (job: PooledFields, context: PooledAttempt) => Promise<unknown>
   readonly runBatch: (
-    jobs: readonly (PooledAttempt & PooledSettlement)[],
+    jobs: readonly (PooledFields & PooledAttempt & PooledSettlement)[],
     context: { readonly signal: AbortSignal },
   ) => Promise<void>
   readonly close: () => Promise<void>

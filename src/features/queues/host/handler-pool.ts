@@ -11,12 +11,15 @@ import { reasonOf } from '../../../client/handler/dead-letter.ts'
 import { RetryAfterError } from '../../../client/handler/retry-policy.ts'
 import { Notifier } from '../../../runtime/notifier.ts'
 import { offAbort, onAbort } from '../../../runtime/on-abort.ts'
+import { HandledJob } from '../client/flows/running-job.ts'
 import { progressBytesMax } from '../core/api/jobs.ts'
 import { type HandlerPool, type PooledJob, type PoolSpec } from '../ports.ts'
+import { unpackChildren } from './thread-children.ts'
 import { packThrow, unpackThrow } from './thread-errors.ts'
 import {
   type FromThread,
   type ThreadData,
+  type ThreadJob,
   type ThreadOutcome,
   type ToThread,
 } from './thread-messages.ts'
@@ -78,12 +81,12 @@ export class ThreadPool implements HandlerPool {
   }
 
   readonly run: HandlerPool['run'] = async (job, { signal, attempt, reportProgress }) =>
-    this.#call([{ fields: { ...job }, attempt, reportProgress }], signal, false)
+    this.#call([{ job, attempt, reportProgress }], signal, false)
 
   readonly runBatch: HandlerPool['runBatch'] = async (jobs, { signal }) => {
     const pooled = jobs.map((job): PooledJob => {
-      const { attempt, reportProgress, complete, fail, ...fields } = job
-      return { fields, attempt, reportProgress, batched: { complete, fail, signal: job.signal } }
+      const { attempt, reportProgress, complete, fail } = job
+      return { job, attempt, reportProgress, batched: { complete, fail, signal: job.signal } }
     })
     await this.#call(pooled, signal, true)
   }
@@ -165,7 +168,11 @@ export class ThreadPool implements HandlerPool {
     else if (message.type === 'ended') call?.end(message.outcome)
     else if (message.type === 'progress')
       call?.jobs[message.index]?.reportProgress(JSON.parse(message.json))
-    else {
+    else if (message.type === 'read') readPage(thread, message).catch(() => undefined) // the thread has exited
+    else if (message.type === 'waits') {
+      const job = call?.jobs[message.index]?.job
+      if (job !== undefined) HandledJob.slotOf(job).waitsFor = unpackChildren(message.children)
+    } else {
       const { complete, fail } = call?.jobs[message.index]?.batched ?? {}
       if ('thrown' in message.outcome) fail?.(this.#thrownOf(message.outcome))
       else complete?.(resultOf(message.outcome))
@@ -192,7 +199,7 @@ export class ThreadPool implements HandlerPool {
     })
     listeners.push([signal, abort])
     try {
-      post({ type: 'run', isBatch, jobs: jobs.map(({ fields, attempt }) => ({ fields, attempt })) })
+      post({ type: 'run', isBatch, jobs: jobs.map(threadJobOf) })
       thread.call = { jobs, end: ended.resolve }
       for (const [own, listener] of listeners)
         if (own.aborted) listener()
@@ -249,6 +256,29 @@ export class ThreadPool implements HandlerPool {
   #thrownOf({ thrown }: Extract<ThreadOutcome, { readonly thrown: unknown }>): unknown {
     return unpackThrow(thrown, [...this.#spec.errorClasses, RetryAfterError, SluiceError])
   }
+}
+
+function threadJobOf({ job, attempt }: PooledJob): ThreadJob {
+  const { id, value, priority, timestampMs } = job
+  const { parent } = HandledJob.slotOf(job)
+  return {
+    fields: { id, value, priority, timestampMs },
+    attempt,
+    parent: parent && { step: parent.step, childCounts: parent.childCounts },
+  }
+}
+
+async function readPage(
+  { worker, call }: Thread,
+  { readId, index, step, first }: Extract<FromThread, { readonly type: 'read' }>,
+): Promise<void> {
+  const job = call?.jobs[index]?.job
+  const reading = job && HandledJob.slotOf(job).parent?.read(step, first)
+  const page = await Promise.resolve(reading).then(
+    (children = []) => ({ children }),
+    (cause: unknown) => ({ thrown: packThrow(cause) }),
+  )
+  worker.postMessage({ type: 'page', readId, page } satisfies ToThread)
 }
 
 /** A result without JSON must fail to be stored here as well, and for the same reason. */

@@ -4,13 +4,17 @@ import { textOf } from '../../../base/bytes.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { reasonOf } from '../../../client/handler/dead-letter.ts'
 import { checkedJsonText } from '../../../client/json-text.ts'
+import { type FlowSlot, flowSlot, HandledJob } from '../client/flows/running-job.ts'
 import { progressOf } from '../client/worker/stored-json.ts'
+import { type FlowJobView } from '../core/api/flows.ts'
+import { packChildren } from '../host/thread-children.ts'
 import { packThrow, unpackThrow } from '../host/thread-errors.ts'
 import {
   type FromThread,
   type ThreadData,
   type ThreadJob,
   type ThreadOutcome,
+  type ThreadPage,
   type ToThread,
 } from '../host/thread-messages.ts'
 
@@ -19,16 +23,9 @@ type Handler = (job: unknown, context: object) => unknown
 /** A loop may report progress far more often than it is stored. Beyond this rate, only the latest value waits to be sent. */
 const progressRate = { countMax: 20, intervalMs: 100 }
 
-/** A thread has no client, so it can neither read children nor describe new ones. */
-const flowMembers: PropertyDescriptorMap = Object.fromEntries(
-  ['step', 'children', 'childrenOf', 'waitFor'].map((name) => {
-    const get = (): never => {
-      const message = `a handler in a thread has no job.${name}: give the parents of a flow a handler function, and run their children in threads`
-      throw new SluiceError('INVALID_ARGUMENT', message)
-    }
-    return [name, { get }]
-  }),
-)
+/** The reads of children that wait for the main thread, by their IDs. */
+const reads = new Map<number, (page: ThreadPage) => void>()
+let readCount = 0
 
 function post(message: FromThread): void {
   parentPort?.postMessage(message)
@@ -41,14 +38,15 @@ export async function serve(data: ThreadData, load: () => Promise<unknown>): Pro
   const handler = handlerOf(await load())
   let call: Call | undefined
   parentPort?.on('message', (message: ToThread) => {
-    if (message.type === 'abort') {
+    if (message.type === 'page') reads.get(message.readId)?.(message.page)
+    else if (message.type === 'abort')
       call?.abort(message.index, unpackThrow(message.reason, [SluiceError]))
-      return
+    else {
+      call = new Call(data, message.jobs)
+      call.run(handler, message.isBatch).catch((cause: unknown) => {
+        post({ type: 'ended', outcome: { thrown: packThrow(cause) } })
+      })
     }
-    call = new Call(data, message.jobs)
-    call.run(handler, message.isBatch).catch((cause: unknown) => {
-      post({ type: 'ended', outcome: { thrown: packThrow(cause) } })
-    })
   })
   post({ type: 'ready' })
 }
@@ -75,20 +73,36 @@ function handlerOf(module: unknown): Handler {
   throw new Error('its default export, or module.exports, must be the handler function')
 }
 
+interface CallJob {
+  readonly job: HandledJob<unknown>
+  readonly slot: FlowSlot
+  readonly attempt: number
+}
+
 class Call {
   readonly #data: ThreadData
-  readonly #jobs: readonly ThreadJob[]
+  readonly #jobs: readonly CallJob[]
+  /** The settled jobs of a batch. One that waits for children is posted once those are encoded. */
+  readonly #settlements = new Map<number, Promise<void> | undefined>()
   readonly #whole = new AbortController()
   readonly #ofJobs = new Map<number, AbortController>()
   readonly #unsentProgress = new Map<number, string>()
   readonly #progressWindow = { count: 0, untilMs: 0 }
   #progressTimer: NodeJS.Timeout | undefined
   #phase: 'running' | 'returned' | 'failed' = 'running'
+  /** The main thread may have begun another call. */
+  #hasEnded = false
 
   constructor(data: ThreadData, jobs: readonly ThreadJob[]) {
     this.#data = data
-    this.#jobs = jobs
-    for (const { fields } of jobs) Object.defineProperties(fields, flowMembers)
+    this.#jobs = jobs.map(({ fields, attempt, parent }, index) => {
+      const slot = parent ? { parent: { ...parent, read: this.#read.bind(this, index) } } : {}
+      return {
+        job: new HandledJob({ ...fields, [flowSlot]: slot }, fields.priority),
+        slot,
+        attempt,
+      }
+    })
   }
 
   abort(index: number | undefined, reason: unknown): void {
@@ -99,36 +113,85 @@ class Call {
   async run(handler: Handler, isBatch: boolean): Promise<void> {
     const { signal } = this.#whole
     const [first] = this.#jobs
+    let outcome: ThreadOutcome
     try {
       const result = await (isBatch
         ? handler(this.#jobs.map(this.#batchJobOf.bind(this)), { signal })
-        : handler(first?.fields, {
+        : handler(first?.job, {
             signal,
             attempt: first?.attempt,
             reportProgress: this.#reportProgress.bind(this, 0),
           }))
       this.#sendProgress()
       this.#phase = 'returned'
-      post({ type: 'ended', outcome: this.#outcomeOf(isBatch ? undefined : result) })
+      outcome = this.#outcomeOf(isBatch ? undefined : result)
+      if (isBatch) this.#completeWaiting()
+      else await this.#sendChildren(0)
     } catch (error) {
       this.#sendProgress()
       this.#phase = 'failed'
       throw error
+    } finally {
+      for (const settlement of this.#settlements.values()) await settlement
+      this.#hasEnded = true
+    }
+    post({ type: 'ended', outcome })
+  }
+
+  #completeWaiting(): void {
+    for (const [index, { slot }] of this.#jobs.entries())
+      if (slot.waitsFor !== undefined && !this.#settlements.has(index))
+        this.#settle(index, { json: undefined })
+  }
+
+  #settle(index: number, outcome: ThreadOutcome): void {
+    if ('thrown' in outcome || this.#jobs[index]?.slot.waitsFor === undefined) {
+      this.#settlements.set(index, undefined)
+      post({ type: 'settled', index, outcome })
+    } else this.#settlements.set(index, this.#settleAfterChildren(index, outcome))
+  }
+
+  async #settleAfterChildren(index: number, outcome: ThreadOutcome): Promise<void> {
+    try {
+      await this.#sendChildren(index)
+      post({ type: 'settled', index, outcome })
+    } catch (cause) {
+      post({ type: 'settled', index, outcome: { thrown: packThrow(cause) } })
     }
   }
 
-  #batchJobOf({ fields, attempt }: ThreadJob, index: number): object {
-    let isSettled = false
+  async #sendChildren(index: number): Promise<void> {
+    const children = this.#jobs[index]?.slot.waitsFor
+    if (children !== undefined)
+      post({ type: 'waits', index, children: await packChildren(children) })
+  }
+
+  async #read(index: number, step: number, first: number): Promise<readonly FlowJobView[]> {
+    if (this.#hasEnded)
+      throw new SluiceError(
+        'INVALID_ARGUMENT',
+        'read the children of a job before its handler returns',
+      )
+    const readId = readCount++
+    const page = await new Promise<ThreadPage>((resolve) => {
+      reads.set(readId, resolve)
+      post({ type: 'read', readId, index, step, first })
+    })
+    reads.delete(readId)
+    if ('thrown' in page) throw unpackThrow(page.thrown, [SluiceError])
+    return page.children
+  }
+
+  #batchJobOf({ job: fields, attempt }: CallJob, index: number): object {
     const settle = (outcome: () => ThreadOutcome): void => {
       if (this.#phase === 'failed') return
-      if (isSettled || this.#phase === 'returned') {
+      if (this.#settlements.has(index) || this.#phase === 'returned') {
         const message =
           'the job is settled already: call complete or fail once, before the handler returns'
         throw new SluiceError('INVALID_ARGUMENT', message)
       }
-      isSettled = true
       this.#sendProgress()
-      post({ type: 'settled', index, outcome: outcome() })
+      this.#settle(index, outcome())
     }
     const job = Object.assign(fields, {
       attempt,

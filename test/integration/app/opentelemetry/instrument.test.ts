@@ -204,6 +204,26 @@ test('a job stays in one trace through a delay, a retry topic, a dead-letter top
   expect(spans('acknowledge jobs')[0]?.attributes['messaging.operation.type']).toBe('settle')
 })
 
+test('a flow stays in one trace, with the children that its handlers add', async () => {
+  const queue = await client.jobs<string>('flow', { results: true })
+  queue.work(({ value, step, waitFor }) =>
+    value === 'child' && step === 0 ? waitFor([queue.job('grandchild')]) : value,
+  )
+  const root = await inSpan('request', async () =>
+    queue.add('root', { children: [queue.job('child')] }),
+  )
+  await root.result()
+  const [ofRoot, ofChild, ofGrandchild] = spans('create flow').map(idOf)
+  const attempts = spans('process flow')
+  expect(attempts.map(parentOf)).toEqual([ofChild, ofGrandchild, ofChild, ofRoot])
+  const request = idOf(only('request'))
+  expect(spans('create flow').map(parentOf)).toEqual([request, request, attempts.map(idOf)[0]])
+  expect([only('send flow'), only('send')].map(linksOf)).toEqual([
+    [ofRoot, ofChild],
+    [ofGrandchild],
+  ])
+})
+
 test('a record without a valid context starts a trace, and keeps its own headers as a dead-letter record', async () => {
   await createTopics('plain', 'plain-dead')
   instrumentation.disable()

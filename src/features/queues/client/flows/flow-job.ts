@@ -1,25 +1,9 @@
-/**
- * Describes the jobs of a flow before they are added, and sends them as one group. The tree is walked level by level
- * and sent in parts, so children from a generator are never all in memory.
- */
-import { type Deadline } from '../../../../client/cluster/deadline.ts'
-import { SluiceError } from '../../../../client/errors.ts'
+/** Describes the jobs of a flow before they are added. A handler's thread does that too, so this needs no client. */
 import { rejectOption } from '../../../../client/handler/options.ts'
 import { callOptionNames } from '../../../../client/ignored-arguments.ts'
 import { checkIsObject, checkNames } from '../../../../client/option-checks.ts'
 import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
-import {
-  type FlowChange,
-  type FlowChanged,
-  flowItemCountMax,
-  flowLimits,
-  flowPartBytes,
-  type FlowRecord,
-  flowRecordBytes,
-  type NewFlowJob,
-} from '../../core/api/flows.ts'
-import { jobIdAt, newGroupId, refAt } from '../../core/flow/flow-ids.ts'
-import { type FlowClient } from './flow-client.ts'
+import { flowLimits, type FlowRecord, type NewFlowJob } from '../../core/api/flows.ts'
 
 /** Jobs from `queue.job`: an array, or a generator that produces them one at a time. */
 export type FlowJobs = Iterable<FlowJob> | AsyncIterable<FlowJob>
@@ -93,7 +77,7 @@ export class FlowJob {
   }
 }
 
-interface FlowNode {
+export interface FlowNode {
   readonly encode: Encode
   readonly isOptional: boolean
   readonly isParent: boolean
@@ -146,117 +130,18 @@ export function flowRecordOf(
   return { topic, ...(key && { key }), value, headers: named }
 }
 
-/** Adds a flow, and returns the ID of its root. Each request has its own deadline. */
-export async function addFlow(
-  client: FlowClient,
-  { queue, root }: { readonly queue: string; readonly root: FlowJob },
-  deadline: () => Deadline,
-): Promise<string> {
-  const writer = new GroupWriter(client, { action: 'add', queue, jobId: '', run: 0 }, deadline)
-  const { partition } = await writer.write([root])
-  return jobIdAt(partition, refAt(writer.group, 0))
-}
-
-/** Sends the jobs of one group. */
-export class GroupWriter {
-  readonly group: string
-  readonly #client: FlowClient
-  readonly #deadline: () => Deadline
-  readonly #isReplay: (() => Promise<boolean>) | undefined
-  #change: FlowChange
-  /** The parents whose children have yet to be sent. */
-  readonly #parents: { readonly index: number; readonly node: FlowNode }[] = []
-  #jobs: NewFlowJob[] = []
-  #bytes = 0
-  #sentCount = 0
-  #partition: number | undefined
-
-  /** `isReplay` is called if the job that wants to suspend has already finished. */
-  constructor(
-    client: FlowClient,
-    change: FlowChange,
-    deadline: () => Deadline,
-    isReplay?: () => Promise<boolean>,
-  ) {
-    const { clock, entropy } = client.cluster.ports
-    this.group = newGroupId(clock.wallMs(), entropy.uuid())
-    this.#client = client
-    this.#change = change
-    this.#deadline = deadline
-    this.#isReplay = isReplay
-  }
-
-  /** `isDone` is false if the run that wants to suspend is stale. Nothing is added unless the last part arrives. */
-  async write(top: FlowJobs): Promise<{ readonly partition: number; readonly isDone: boolean }> {
-    await this.#addAll(top, undefined)
-    for (const { index, node } of this.#parents) {
-      for (const chain of node.chains)
-        await this.#add(FlowJob.nodeOf(chain.at(-1), chain.slice(0, -1)), index)
-      if (node.children !== undefined) await this.#addAll(node.children, index)
-    }
-    return this.#send(true)
-  }
-
-  async #addAll(jobs: FlowJobs, parent: number | undefined): Promise<void> {
-    markUsed(jobs)
-    if (Symbol.asyncIterator in jobs)
-      for await (const job of jobs) await this.#add(FlowJob.nodeOf(job), parent)
-    else
-      for (const job of jobs) {
-        const waiting = this.#add(FlowJob.nodeOf(job), parent)
-        if (waiting !== undefined) await waiting
-      }
-  }
-
-  /** Returns a promise only if it must wait, which would otherwise cost every job a suspension. */
-  #add(node: FlowNode, parent: number | undefined): Promise<unknown> | undefined {
-    const encoded = node.encode()
-    if ('then' in encoded)
-      return encoded.then(async (job) => this.#add({ ...node, encode: () => job }, parent))
-    const index = this.#sentCount + this.#jobs.length
-    if (index >= flowLimits.jobCountMax)
-      rejectOption(
-        `no job was added, because a flow can have at most ${flowLimits.jobCountMax} jobs: split the work into several flows`,
-      )
-    const bytes = flowRecordBytes(encoded.record)
-    if (bytes > flowLimits.jobBytesMax) {
-      const message = `a job of ${encoded.record.topic} has ${bytes} bytes, and one in a flow can have at most ${flowLimits.jobBytesMax}: store its data elsewhere, and pass the location`
-      throw new SluiceError('MESSAGE_TOO_LARGE', message)
-    }
-    this.#jobs.push({
-      ...encoded,
-      ...(parent !== undefined && { parent }),
-      ...(node.isParent && { isParent: true }),
-      ...(node.isOptional && { isOptional: true }),
-    })
-    if (node.isParent) this.#parents.push({ index, node })
-    this.#bytes += bytes
-    return this.#jobs.length >= flowItemCountMax || this.#bytes >= flowPartBytes
-      ? this.#send(false)
-      : undefined
-  }
-
-  async #send(isLast: boolean): Promise<{ readonly partition: number; readonly isDone: boolean }> {
-    const deadline = this.#deadline()
-    const partition = (this.#partition ??= await this.#client.partitionFor(this.#change, deadline))
-    const part = { group: this.group, first: this.#sentCount, jobs: this.#jobs, isLast }
-    this.#sentCount += this.#jobs.length
-    this.#jobs = []
-    this.#bytes = 0
-    const send = async (): Promise<FlowChanged> =>
-      this.#client.change({ ...this.#change, part }, deadline, partition)
-    const { isDone, mayBeReplay } = await send()
-    if (mayBeReplay !== true || part.first > 0 || (await this.#isReplay?.()) !== true)
-      return { partition, isDone }
-    this.#change = { ...this.#change, isReplay: true }
-    return { partition, isDone: (await send()).isDone }
-  }
+/** `index` counts the jobs of one call. It ends a generator that never does. */
+export function checkJobIndex(index: number): void {
+  if (index >= flowLimits.jobCountMax)
+    rejectOption(
+      `no job was added, because a flow can have at most ${flowLimits.jobCountMax} jobs: split the work into several flows`,
+    )
 }
 
 const usedIterators = new WeakSet()
 
 /** A generator that is passed again would yield nothing, and its parent would run without its children. */
-function markUsed(jobs: FlowJobs): void {
+export function markUsed(jobs: FlowJobs): void {
   if (!('next' in jobs)) return
   if (usedIterators.has(jobs))
     rejectOption('this generator of children has been used: create a new one for each call')

@@ -18,18 +18,9 @@ import { JobLookups } from '../admin/jobs/job-lookups.ts'
 import { type AckDecision, type JobOutcome, type Job } from '../worker/job.ts'
 import { type OriginalRecord } from '../worker/retry-topic.ts'
 import { type FlowClient, flowClientOf } from './flow-client.ts'
-import { type FlowJobs, flowRecordOf, GroupWriter } from './flow-job.ts'
-import { type JobChildren, jobChildren, noChildren } from './job-children.ts'
-
-export const flowSlot = Symbol('flowSlot')
-
-/** What the handler of `client.jobs` and its processor share about one attempt. */
-export interface FlowSlot {
-  /** Absent for a plain job, and for one without children. */
-  parent?: { readonly step: number; readonly childrenOf: (step: number) => JobChildren }
-  /** Set by `waitFor`. */
-  waitsFor?: FlowJobs
-}
+import { type FlowJobs, flowRecordOf } from './flow-job.ts'
+import { GroupWriter } from './group-writer.ts'
+import { type FlowSlot, type ParentState } from './running-job.ts'
 
 /** One attempt at a job. */
 export interface FlowAttempt<K, V> {
@@ -87,16 +78,9 @@ export class FlowWorker<K, V> {
       return view.run === run && view.state === 'completed'
         ? completion(attempt)
         : leftToFlow('accept', attempt)
-    const childrenOf = (wanted: number): JobChildren => {
-      const count = view.childCounts[wanted - 1] ?? 0
-      if (count === 0) return noChildren
-      return jobChildren(count, async (first) =>
-        wanted === step && first === 0
-          ? children
-          : this.#page(attempt, { run, step: wanted, first }),
-      )
-    }
-    return { parent: { step, childrenOf } }
+    const read: ParentState['read'] = async (wanted, first) =>
+      wanted === step && first === 0 ? children : this.#page(attempt, { run, step: wanted, first })
+    return { parent: { step, childCounts: view.childCounts, read } }
   }
 
   /** `plain` applies if the job's flow no longer exists. */
@@ -227,10 +211,11 @@ export function leftToFlow(
   return { type, report: { continuesInFlow: true, ...(job && { job }) } }
 }
 
-/** The flow has the result. The share coordinator needs a report only to end a status that it already has. */
+/** The flow has the result. The share coordinator needs a report only to end a status that it already has, or after a purge. */
 function completion<K, V>({ job, report }: FlowAttempt<K, V>): AckDecision {
   const { job: position, attempts = 1, failure, progress } = report
-  if (!job.isReported && (position ?? failure ?? progress) === undefined) return accepted
+  if (!job.isReported && !job.isAborted() && (position ?? failure ?? progress) === undefined)
+    return accepted
   return {
     type: 'accept',
     report: {

@@ -37,7 +37,7 @@ export interface JobChildren {
 }
 
 /** Returns a non-empty prefix of the children from this index on. */
-export type ReadPage = (first: number) => Promise<readonly FlowJobView[]>
+type ReadPage = (first: number) => Promise<readonly FlowJobView[]>
 
 export const noChildren = jobChildren(0, async () => Promise.resolve([]))
 

@@ -2,6 +2,7 @@
 import { lenientTextOf } from '../../../../base/bytes.ts'
 import { nameProblem, shownNumber } from '../../core/api/scheduled.ts'
 import { normalPriority, priorityOf } from '../../../../cluster/ownership/core/names.ts'
+import { type Diagnostics } from '../../../../ports/diagnostics.ts'
 import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
 import { jobIdPlaceholder, uniqueIdHeader } from '../../../../protocol/core/record/job-id-header.ts'
 import { SluiceError } from '../../../../client/errors.ts'
@@ -27,7 +28,8 @@ import {
 } from './job-queue-types.ts'
 import { type DeclaredQueue } from './queue-declarer.ts'
 
-const addNames = [
+/** The options that describe a job, and not the call that adds it. */
+export const jobOptionNames = [
   'priority',
   'delayMs',
   'deliverAtMs',
@@ -36,9 +38,8 @@ const addNames = [
   'deduplicationId',
   'ifPending',
   'debounceMsMax',
-  'transaction',
-  ...callOptionNames,
-]
+] as const
+const addNames = [...jobOptionNames, 'transaction', ...callOptionNames]
 
 /** Hints for the option names of BullMQ and of `producer.send`. */
 export const addHints = {
@@ -133,7 +134,11 @@ export class JobCodec<T> {
   }
 
   /** Encodes a job of a flow. Its options have been checked, but not their values. */
-  flowJobOf(value: T, { priority, delayMs, deliverAtMs, ttlMs }: FlowJobOptions): NewFlowJob {
+  flowJobOf(
+    value: T,
+    { priority, delayMs, deliverAtMs, ttlMs }: FlowJobOptions,
+    diagnostics: Diagnostics | undefined,
+  ): NewFlowJob {
     const handle = this.topicOf(priority)
     const record = {
       key: this.keyOf(value),
@@ -141,7 +146,12 @@ export class JobCodec<T> {
       ttlMs,
       ...(this.headers && { headers: this.headers }),
     }
-    const { key, value: bytes = new Uint8Array(0), headers } = encodeRecord(handle, record, 0)
+    const added = diagnostics?.sending(handle.name, record)
+    const {
+      key,
+      value: bytes = new Uint8Array(0),
+      headers,
+    } = encodeRecord(handle, record, 0, added)
     const due =
       (delayMs ?? deliverAtMs) === undefined ? undefined : dueOf({ value, delayMs, deliverAtMs })
     return {

@@ -113,7 +113,7 @@ export class JobQueue<T = unknown, R = unknown> {
     const codec = this.#codec ?? (await this.#open(options))
     if (isParent(options)) {
       checkFlowOptions('add', options)
-      const root = new FlowJob(() => codec.flowJobOf(value, options), options)
+      const root = this.#flowJob(value, options)
       return new AddedJob(this, { id: await this.#deps.addFlow(this.name, root, options) })
     }
     return new AddedJob(this, await this.#send(codec, codec.recordOf(value, options), options))
@@ -163,7 +163,12 @@ export class JobQueue<T = unknown, R = unknown> {
    */
   job(value: T, options: FlowJobOptions = {}): FlowJob {
     checkFlowOptions('job', options)
-    const encode = (codec: JobCodec<T>): NewFlowJob => codec.flowJobOf(value, options)
+    return this.#flowJob(value, options)
+  }
+
+  #flowJob(value: T, options: FlowJobOptions): FlowJob {
+    const { diagnostics } = this.#deps.ports
+    const encode = (codec: JobCodec<T>): NewFlowJob => codec.flowJobOf(value, options, diagnostics)
     const encodeOnceOpen = (): NewFlowJob | Promise<NewFlowJob> =>
       this.#codec ? encode(this.#codec) : this.#open({}).then(encode)
     return new FlowJob(encodeOnceOpen, options)

@@ -11,21 +11,10 @@ import { encodeRecord } from '../../../../client/producer/encode-record.ts'
 import { type Transaction } from '../../../../client/producer/transaction.ts'
 import { aliasNameOf } from '../../core/schedule/alias-names.ts'
 import { type JobRecord, jobScope } from '../producer/scheduled-router.ts'
-import { addHints, JobCodec } from './job-codec.ts'
+import { addHints, JobCodec, jobOptionNames } from './job-codec.ts'
 import { type AddJobOptions, type JobQueueOptions } from './job-queue-types.ts'
 import { type DeclaredQueue } from './queue-declarer.ts'
 import { checkQueueName, definitionOf } from './queue-definition.ts'
-
-const optionNames = [
-  'priority',
-  'delayMs',
-  'deliverAtMs',
-  'ttlMs',
-  'uniqueId',
-  'deduplicationId',
-  'ifPending',
-  'debounceMsMax',
-] satisfies (keyof OutboxJobOptions)[]
 
 /** Options of a job in an outbox. A `delayMs` counts from the call, on the database's clock. */
 export type OutboxJobOptions = Pick<
@@ -120,7 +109,7 @@ export class OutboxJobWriter {
 
 function checkOptions({ name, definition }: DeclaredQueue, options: OutboxJobOptions): void {
   checkIsObject(options, "add(sql, value, { priority: 'high' })")
-  checkNames('add', options, optionNames, hints)
+  checkNames('add', options, jobOptionNames, hints)
   if (definition.orderBy === true && (options.uniqueId ?? options.deduplicationId) !== undefined)
     rejectOption(
       `queue ${name} has orderBy, which a transaction cannot combine with uniqueId or deduplicationId: add the job without that ID, and let a unique constraint of your table reject the duplicate`,

@@ -35,15 +35,9 @@ import {
 } from '../../../../client/handler/retry-policy.ts'
 import { type TopicHandle } from '../../../../client/topic-handle.ts'
 import { ticketIn } from '../../core/flow/flow-ids.ts'
-import {
-  type FlowAttempt,
-  type FlowSlot,
-  flowSlot,
-  FlowWorker,
-  isFresh,
-  leftToFlow,
-} from '../flows/flow-worker.ts'
+import { type FlowAttempt, FlowWorker, isFresh, leftToFlow } from '../flows/flow-worker.ts'
 import { type FlowJobs } from '../flows/flow-job.ts'
+import { type FlowSlot, flowSlot } from '../flows/running-job.ts'
 import { type Admission } from './admission.ts'
 import { type AckDecision, type Job, JobContext, type JobOutcome, type StartGate } from './job.ts'
 import { failureReport, JobReporter, lostLockError } from './job-reporter.ts'
