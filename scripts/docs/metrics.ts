@@ -17,7 +17,7 @@ const sections: readonly (readonly [string, RegExp])[] = [
   ['Health', /^sluice_(health|clock)_/],
   ['Backups', /^sluice_backup_/],
   ['Scheduled records', /^sluice_(share_group_)?schedule[ds]?_/],
-  ['Queues', /^sluice_share_group_(blocked|lookahead|waiting|jobs?)_/],
+  ['Queues', /^sluice_(flow|share_group_(blocked|lookahead|waiting|jobs?))_/],
   ['Mirrors', /^sluice_mirror_/],
   ['Iceberg tables', /^sluice_table_/],
   ['Process', /^(process|nodejs|sluice_(broker_process|build|event_loop))_/],

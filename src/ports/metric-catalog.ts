@@ -293,6 +293,10 @@ export const metricCatalog = {
     'topic',
   ),
   sluice_scheduled_dead_letters: gauge('Scheduled records that could not be delivered.', 'topic'),
+  sluice_flow_dead_jobs: gauge(
+    'Dead jobs of a queue that are in flows on this broker, and so have no record in its dead-letter topic. Absent if there are none.',
+    'topic',
+  ),
   sluice_scheduled_late_seconds: gauge('Time by which the most overdue scheduled record is late.'),
   sluice_schedules_blocked: gauge(
     'Schedules on this broker that are not paused and are not delivering.',

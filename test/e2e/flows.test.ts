@@ -6,6 +6,7 @@ import { warningsTo } from '../integration/client/start-cluster.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { WebApi } from '../processes/web-api.ts'
 
 let running: TemporaryCluster
 
@@ -23,16 +24,28 @@ test('job show and the console draw a flow whose children run in a thread', asyn
   await using client = new Client({ bootstrap, logger: warningsTo(() => undefined) })
   const options = { results: true, retry: { attempts: 1 } }
   const [books, pages] = [await client.jobs('books', options), await client.jobs('pages', options)]
-  const handler = "export default (job) => job.value === 'curious' ? job.children.count : job.value"
+  const handler =
+    "export default ({ value }) => { if (value === 'torn') throw new Error('a torn page') }"
   pages.work(new URL(`data:text/javascript,${encodeURIComponent(handler)}`))
-  const book = await books.add('book', { children: [pages.job('plain'), pages.job('curious')] })
-  await expect(book.result()).rejects.toThrow('a handler in a thread has no job.children')
+  const book = await books.add('book', { children: [pages.job('plain'), pages.job('torn')] })
+  await expect(book.result()).rejects.toThrow('a torn page')
   const job = async (...args: string[]) => sluice(['job', ...args, '--bootstrap', bootstrap])
   expect((await job('show', 'books', book.id)).stdout.split('\n').slice(1, 4)).toEqual([
     expect.stringMatching(/^books +f\S+\.0 +dead +1 of 2 done, 1 failed +a child has failed/),
     expect.stringMatching(/^├─ pages +f\S+\.1 +completed/),
-    expect.stringMatching(/^└─ pages +f\S+\.2 +dead .*a handler in a thread/),
+    expect.stringMatching(/^└─ pages +f\S+\.2 +dead .*a torn page/),
   ])
+  const dead = await sluice(['dlq', 'list', 'pages.dead', '--bootstrap', bootstrap])
+  expect(dead.stdout).toMatch(/has 1 dead-letter record[^]*\nf\S+\.2 .*a torn page/)
+  const api = new WebApi(running.status.nodes[0]?.http ?? '')
+  const countsOf = async (queue: string) =>
+    (await api.call('GET /jobs/counts')).find(({ topic }) => topic === queue)?.counts
+  await expect
+    .poll(async () => countsOf('pages'), { timeout: 30_000 })
+    .toMatchObject({ dead: 1, cancelled: 0 })
+  expect(await api.call('GET /topics/{topic}/queue', { name: 'books.dead' })).toMatchObject({
+    dead: { count: 1, records: [{ jobId: book.id }] },
+  })
   if (hasBrowser) {
     await using browser = await launchBrowser()
     const page = await browser.newPage()
@@ -44,6 +57,8 @@ test('job show and the console draw a flow whose children run in a thread', asyn
     await flow.waitFor()
   }
   expect((await job('cancel', 'books', book.id)).stdout).toContain('which was dead')
+  expect((await job('list', 'books', '--state', 'cancelled')).stdout).toContain(book.id)
+  expect(await countsOf('pages')).toMatchObject({ dead: 0, cancelled: 1 })
 })
 
 /** The results alone have 200 MB. */

@@ -39,6 +39,7 @@ interface Selection {
 
 const help = `
 TOPIC is the dead-letter topic of a consumer or queue, or the target topic of scheduled records that could not be delivered.
+The dead jobs of a queue's flows count as records of QUEUE.dead. Deleting one cancels it and its descendants.
 
 Examples:
   sluice dlq list jobs.dead

@@ -6,61 +6,91 @@ import {
   type FlowFound,
   flowItemCountMax,
   type FlowJobView,
+  type FlowListing,
   flowPartBytes,
 } from '../../core/api/flows.ts'
 import { FlowAccess } from '../../core/flow/flow-access.ts'
-import { lastPartOf, listName } from '../../core/flow/flow-rows.ts'
+import {
+  lastPartOf,
+  type ListedState,
+  listName,
+  type QueueCountsRow,
+} from '../../core/flow/flow-rows.ts'
 import { FlowViews } from '../../core/flow/flow-views.ts'
-import { isReplaced, listedQueue } from '../../core/flow/queue-incarnations.ts'
+import { currentQueueOf, listedQueue } from '../../core/flow/queue-incarnations.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
 import { type EntryValidator } from '../../core/schedule/entry-validator.ts'
 import { type Dispatcher } from '../schedule/dispatcher.ts'
 
 const responseBytesMax = 2 * flowPartBytes
 const listedValueBytesMax = 1024
+const nothingListed = { listed: [], waitingCount: 0, deadCount: 0, cancelledCount: 0 }
 
 export async function describeFlows(
-  { flows: { rows, peek }, index }: Dispatcher,
+  dispatcher: Dispatcher,
   { partition, queries, listing }: DescribeFlowsRequest,
   { validator, caller }: { readonly validator: EntryValidator; readonly caller: Sender },
 ): Promise<Outcome<DescribeFlowsResponse>> {
+  const { rows, peek } = dispatcher.flows
   const access = new FlowAccess(validator, caller)
   const views = new FlowViews({ rows, peek, image: validator.image, access, partition })
   const results: FlowFound[] = []
   for (const query of queries) {
     if (views.bytes >= responseBytesMax) break
-    await index.yieldIfBusy()
+    await dispatcher.index.yieldIfBusy()
     results.push(views.find(query))
   }
-  if (listing === undefined)
-    return { ok: true, value: { results, listed: [], waitingCount: 0, deadCount: 0 } }
-  const { queue, isDead, countMax } = listing
-  const denial = queue.includes(' ')
-    ? reject('INVALID_REQUEST', 'not a queue name')
-    : access.toSee(queue)
-  if (denial !== undefined) return denial
-  const own = listedQueue(queue, '')
-  const names = (await rows.names('c', { prefix: own }, flowItemCountMax)).filter(
-    (name) => !isReplaced(validator.image, queue, name.slice(own.length)),
+  // A caller must not learn whether a topic that it may not describe has flows.
+  if (listing === undefined || validator.authorize(caller, 'describe', listing.queue))
+    return { ok: true, value: { results, ...nothingListed } }
+  const { queue } = listing
+  if (queue.includes(' ')) return reject('INVALID_REQUEST', 'not a queue name')
+  // A queue that was restored alone also has the incarnation that it continues.
+  const counts = (await rows.page('c', { prefix: listedQueue(queue) }, flowItemCountMax)).filter(
+    ({ name }) => currentQueueOf(validator.image, name) !== undefined,
   )
-  let [waitingCount, deadCount] = [0, 0]
-  const listed: FlowJobView[] = []
-  // A restored queue has several incarnations.
-  for (const name of [queue, ...names]) {
-    const { waiting = 0, dead = 0 } = rows.get('c', name) ?? {}
-    waitingCount += waiting
-    deadCount += dead
-    const leftCount = Math.min(countMax, flowItemCountMax) - listed.length
-    const count = Math.min(leftCount, isDead ? dead : waiting)
-    const prefix = listName(name, isDead ? 'dead' : 'waiting')
-    for (const row of count === 0 ? [] : await rows.names('l', { prefix }, count)) {
-      await index.yieldIfBusy()
-      const job = rows.get('j', lastPartOf(row))
-      if (job?.state !== (isDead ? 'dead' : 'waiting') || access.toSee(job.topic)) continue
-      listed.push(views.viewOf(lastPartOf(row), job, { valueBytesMax: listedValueBytesMax }))
-    }
+  const denial = counts.length === 0 ? undefined : access.toSee(queue)
+  if (denial !== undefined) return denial
+  const sumOf = (state: ListedState): number =>
+    counts.reduce((sum, { row }) => sum + (row[state] ?? 0), 0)
+  const page = await listJobs(dispatcher, listing, { counts, views, access })
+  const [waitingCount, deadCount] = [sumOf('waiting'), sumOf('dead')]
+  const cancelledCount = sumOf('cancelled')
+  return { ok: true, value: { results, ...page, waitingCount, deadCount, cancelledCount } }
+}
+
+interface ListSource {
+  /** The `c` rows of the queue's incarnations. */
+  readonly counts: readonly { readonly name: string; readonly row: QueueCountsRow }[]
+  readonly views: FlowViews
+  readonly access: FlowAccess
+}
+
+async function listJobs(
+  { flows: { rows }, index }: Dispatcher,
+  listing: FlowListing,
+  { counts, views, access }: ListSource,
+): Promise<Pick<DescribeFlowsResponse, 'listed' | 'cursor'>> {
+  const { after = '', isNewestFirst: reverse = false } = listing
+  const state = listing.state === 'waiting-children' ? 'waiting' : listing.state
+  const countMax = Math.min(listing.countMax, flowItemCountMax)
+  const names: string[] = []
+  for (const { name, row } of counts) {
+    const prefix = listName(name, state)
+    const count = Math.min(countMax - names.length, row[state] ?? 0)
+    const from = after.startsWith(prefix) ? `${after}\0` : prefix
+    if (count > 0 && from > after)
+      names.push(...(await rows.names('l', { prefix, from, reverse }, count)))
   }
-  return { ok: true, value: { results, listed, waitingCount, deadCount } }
+  const listed: FlowJobView[] = []
+  for (const ref of names.map(lastPartOf)) {
+    await index.yieldIfBusy()
+    const job = rows.get('j', ref)
+    if (job?.state === state && access.toSee(job.topic) === undefined)
+      listed.push(views.viewOf(ref, job, { valueBytesMax: listedValueBytesMax }))
+  }
+  const cursor = names[countMax - 1]
+  return { listed, ...(cursor !== undefined && { cursor }) }
 }
 
 /** Whether a response must come from the current leader. A deposed one may lack a job, or its latest run. */

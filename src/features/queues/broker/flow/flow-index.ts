@@ -13,6 +13,7 @@ import { type ScheduleIndex } from '../schedule/schedule-index.ts'
 interface NameRange {
   readonly prefix?: string
   readonly from?: string
+  readonly reverse?: boolean
 }
 
 export class FlowIndex implements RowSource {
@@ -29,11 +30,24 @@ export class FlowIndex implements RowSource {
 
   async names(
     kind: RowKind,
-    { prefix = '', from = prefix }: NameRange,
+    { prefix = '', from = prefix, reverse = false }: NameRange,
     countMax: number,
   ): Promise<readonly string[]> {
-    const range = { from: rowKey(kind, from), to: Uint8Array.of(...rowKey(kind, prefix), 0xff) }
+    const to = Uint8Array.of(...rowKey(kind, prefix), 0xff)
+    const range = { from: rowKey(kind, from), to, reverse }
     return (await this.#index.keysIn(range, countMax)).map(rowNameOf)
+  }
+
+  /** Like `names`, with the rows. It omits one that has been deleted meanwhile. */
+  async page<Kind extends RowKind>(
+    kind: Kind,
+    range: NameRange,
+    countMax: number,
+  ): Promise<readonly { readonly name: string; readonly row: Rows[Kind] }[]> {
+    return (await this.names(kind, range, countMax)).flatMap((name) => {
+      const row = this.get(kind, name)
+      return row === undefined ? [] : { name, row }
+    })
   }
 
   async has(kind: RowKind, prefix: string): Promise<boolean> {

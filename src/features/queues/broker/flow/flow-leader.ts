@@ -23,7 +23,7 @@ import { type Change } from '../schedule/changes.ts'
 import { type ScheduleDeps } from '../schedule/schedule-deps.ts'
 import { type ScheduleIndex } from '../schedule/schedule-index.ts'
 import { FlowIndex } from './flow-index.ts'
-import { type FollowUpContext } from './follow-up.ts'
+import { type FollowUpContext, Passes } from './follow-up.ts'
 import { TicketDiscarder } from './ticket-discarder.ts'
 import { TicketWatcher } from './ticket-watcher.ts'
 
@@ -49,8 +49,8 @@ export class FlowLeader {
   readonly rows: FlowIndex
   readonly #options: FlowLeaderOptions
   readonly #table: FlowTable
-  readonly #watcher: TicketWatcher
-  readonly #discarder: TicketDiscarder
+  readonly #watcher: Passes
+  readonly #discarder: Passes
   #graph: FlowGraph | undefined
   /** The name at which the next round looks for tasks, so that flows take turns. Undefined if there are none. */
   #nextTask: string | undefined = ''
@@ -74,8 +74,8 @@ export class FlowLeader {
           deps.ports.clock.nowMs() + followUpTimeoutMs,
         ),
     }
-    this.#watcher = new TicketWatcher(context)
-    this.#discarder = new TicketDiscarder(context)
+    this.#watcher = new Passes(context, new TicketWatcher(context).pass)
+    this.#discarder = new Passes(context, new TicketDiscarder(context).pass)
   }
 
   readonly peek = (ref: string): JobRow | undefined => this.#table.peek(ref)

@@ -26,15 +26,15 @@ export const lookupTimeoutMs = 5000
 /** Runs a pass in the background after each `wake`, one at a time, and repeats it while it resolves with true. */
 export class Passes {
   readonly #context: FollowUpContext
-  readonly #pass: () => Promise<boolean>
+  readonly #pass: (wake: () => void) => Promise<boolean>
   #phase: 'idle' | 'running' | 'woken' = 'idle'
 
-  constructor(context: FollowUpContext, pass: () => Promise<boolean>) {
+  constructor(context: FollowUpContext, pass: (wake: () => void) => Promise<boolean>) {
     this.#context = context
     this.#pass = pass
   }
 
-  wake(): void {
+  readonly wake = (): void => {
     const wasIdle = this.#phase === 'idle'
     this.#phase = 'woken'
     if (wasIdle) this.#context.deps.background.spawn('flow-tickets', async () => this.#run())
@@ -44,7 +44,7 @@ export class Passes {
     const { signal, deps } = this.#context
     while (this.#phase === 'woken' && !signal.aborted && !deps.background.isClosing) {
       this.#phase = 'running'
-      if (await this.#pass().catch(ignoreIndexFault)) this.#phase = 'woken'
+      if (await this.#pass(this.wake).catch(ignoreIndexFault)) this.#phase = 'woken'
     }
     this.#phase = 'idle'
   }
@@ -56,12 +56,12 @@ function ignoreIndexFault(cause: unknown): false {
   throw cause
 }
 
-/** Returns what the share coordinator says about records of one topic, or undefined if it does not respond. */
+/** Returns what the share coordinator says about records of one partition, by their offsets, or undefined if it does not respond. */
 export async function describeTickets(
   { deps }: FollowUpContext,
   topic: string,
   tickets: readonly TicketPosition[],
-): Promise<readonly JobDescription[] | undefined> {
+): Promise<ReadonlyMap<number, JobDescription> | undefined> {
   const described: JobDescription[] = []
   for (let first = tickets[0]; first !== undefined; first = tickets[described.length]) {
     const jobs = tickets
@@ -72,7 +72,7 @@ export async function describeTickets(
     if (!read.ok || read.value.jobs.length === 0) return undefined
     described.push(...read.value.jobs)
   }
-  return described
+  return new Map(described.map((job) => [job.offset, job]))
 }
 
 /** Applies a decision to each item, in as many rounds as that takes. Returns false if a round fails. */

@@ -6,10 +6,10 @@ import { partitionKey } from '../../../../base/id.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { type TicketPosition } from '../../core/api/flows.ts'
-import { type JobDescription } from '../../core/api/jobs.ts'
+import { type JobReport } from '../../core/api/jobs.ts'
 import { type DiscardRow } from '../../core/flow/flow-rows.ts'
 import { currentPosition } from '../../core/flow/flow-views.ts'
-import { decideEach, describeTickets, type FollowUpContext, Passes } from './follow-up.ts'
+import { decideEach, describeTickets, type FollowUpContext } from './follow-up.ts'
 
 interface Discard {
   readonly name: string
@@ -25,39 +25,34 @@ const retryDelayMs = 200
 
 export class TicketDiscarder {
   readonly #context: FollowUpContext
-  readonly #passes: Passes
   /** The partitions with a request in flight. Each has at most one, and wakes the next pass when it ends. */
   readonly #busy = new Set<string>()
 
   constructor(context: FollowUpContext) {
     this.#context = context
-    this.#passes = new Passes(context, async () => this.#pass())
   }
 
-  wake(): void {
-    this.#passes.wake()
-  }
-
-  async #pass(): Promise<boolean> {
+  readonly pass = async (wake: () => void): Promise<boolean> => {
     const { rows, deps, signal } = this.#context
     for (let from = ''; !signal.aborted;) {
-      const names = await rows.names('d', { from }, rowCountMax)
+      const page = await rows.page('d', { from }, rowCountMax)
       const image = deps.metadata.current()
-      const discards = names.flatMap((name): Discard | never[] => {
-        const row = rows.get('d', name)
-        return row === undefined ? [] : { name, row, at: currentPosition(image, row.topic, row) }
-      })
+      const discards = page.map(({ name, row }) => ({
+        name,
+        row,
+        at: currentPosition(image, row.topic, row),
+      }))
       for (const [key, own] of Map.groupBy(discards, ({ row }) => partitionKey(row)))
-        if (!this.#busy.has(key)) this.#start(key, own)
-      const last = names.at(-1)
-      if (last === undefined || names.length < rowCountMax) break
+        if (!this.#busy.has(key)) this.#start(key, own, wake)
+      const last = page.at(-1)?.name
+      if (last === undefined || page.length < rowCountMax) break
       // A flow with many discards continues in the next pass.
       from = `${last.slice(0, last.indexOf(' '))} ~`
     }
     return false
   }
 
-  #start(key: string, discards: readonly Discard[]): void {
+  #start(key: string, discards: readonly Discard[], wake: () => void): void {
     const { deps, signal } = this.#context
     this.#busy.add(key)
     deps.background.spawn('flow-discards', async () => {
@@ -65,7 +60,7 @@ export class TicketDiscarder {
       const isDone = await this.#discard(discards)
       if (!isDone) await sleep(deps.ports.clock, retryDelayMs, signal)
       this.#busy.delete(key)
-      this.wake()
+      wake()
     })
   }
 
@@ -75,9 +70,8 @@ export class TicketDiscarder {
     const suspending = discards.flatMap(({ row, at }) => (row.ref === undefined ? [] : (at ?? [])))
     const seen = await describeTickets(this.#context, topic, suspending)
     if (seen === undefined) return false
-    const byOffset = new Map<number, JobDescription>(seen.map((job) => [job.offset, job]))
     const isDecided = await decideEach(this.#context, discards, (graph, { name, row }) => {
-      graph.discarded(name, byOffset.get(row.offset))
+      graph.discarded(name, seen.get(row.offset))
     })
     // The index has a round once the next has begun. Until then, a pass would find the same rows.
     return isDecided && (await this.#context.decide(() => undefined)).ok
@@ -90,7 +84,8 @@ export class TicketDiscarder {
     const { topicId, partition } = first
     const acknowledgements = discards
       .flatMap(({ row, at }) => {
-        const report = row.ref === undefined ? {} : ({ continuesInFlow: true } as const)
+        const report: JobReport =
+          row.ref === undefined ? { hasEndedInFlow: true } : { continuesInFlow: true }
         return at === undefined
           ? []
           : { first: at.offset, last: at.offset, type: 'discard' as const, report }

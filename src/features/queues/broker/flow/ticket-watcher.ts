@@ -11,13 +11,13 @@ import { type JobRange } from '../../core/api/jobs.ts'
 import { type WatchRow } from '../../core/flow/flow-rows.ts'
 import { currentPosition } from '../../core/flow/flow-views.ts'
 import { rangeWith } from '../../core/coordinator/evicted-backoffs.ts'
-import {
-  decideEach,
-  describeTickets,
-  type FollowUpContext,
-  lookupTimeoutMs,
-  Passes,
-} from './follow-up.ts'
+import { decideEach, describeTickets, type FollowUpContext, lookupTimeoutMs } from './follow-up.ts'
+
+interface Progress {
+  /** In ascending order. None if the topic was deleted. */
+  readonly unfinished: readonly JobRange[]
+  readonly purgedEnd: number
+}
 
 const pauseMs = 2000
 const rowCountMax = 50
@@ -25,18 +25,12 @@ const endOfLog = offset(Number.MAX_SAFE_INTEGER)
 
 export class TicketWatcher {
   readonly #context: FollowUpContext
-  readonly #passes: Passes
 
   constructor(context: FollowUpContext) {
     this.#context = context
-    this.#passes = new Passes(context, async () => this.#pass())
   }
 
-  wake(): void {
-    this.#passes.wake()
-  }
-
-  async #pass(): Promise<boolean> {
+  readonly pass = async (): Promise<boolean> => {
     const { deps, rows, signal } = this.#context
     if (!(await rows.has('w', ''))) return false
     await sleep(longTermOf(deps.ports.clock), pauseMs, signal)
@@ -45,41 +39,46 @@ export class TicketWatcher {
       if (name === undefined) break
       const prefix = name.slice(0, name.lastIndexOf(' ') + 1)
       const first = rows.get('w', name)
-      const unfinished = first && (await this.#unfinished(first))
-      if (unfinished !== undefined) await this.#checkPartition(prefix, name, unfinished)
+      const progress = first && (await this.#progressOf(first))
+      if (progress !== undefined) await this.#checkPartition(prefix, name, progress)
       from = `${prefix}~`
     }
     return true
   }
 
-  /** In ascending order. None if the topic was deleted, and undefined if the share coordinator does not respond. */
-  async #unfinished(row: WatchRow): Promise<readonly JobRange[] | undefined> {
+  /** Undefined if the share coordinator does not respond. */
+  async #progressOf(row: WatchRow): Promise<Progress | undefined> {
     const { metadata, readJobs, ports } = this.#context.deps
     const at = currentPosition(metadata.current(), row.topic, row)
-    if (at === undefined) return []
+    if (at === undefined) return { unfinished: [], purgedEnd: 0 }
     const unfinishedBefore = [{ partition: at.partition, offset: endOfLog }]
     const request = { groupId: queueOf(row.topic), topicId: at.topicId, jobs: [], unfinishedBefore }
     const read = await readJobs(request, ports.clock.nowMs() + lookupTimeoutMs)
-    return read.ok
-      ? read.value.unfinished?.toSorted((one, other) => one.first - other.first)
-      : undefined
+    const { unfinished, purgedEnd = 0 } = read.ok ? read.value : {}
+    return (
+      unfinished && {
+        unfinished: unfinished.toSorted((one, other) => one.first - other.first),
+        purgedEnd,
+      }
+    )
   }
 
   async #checkPartition(
     prefix: string,
     firstName: string,
-    unfinished: readonly JobRange[],
+    { unfinished, purgedEnd }: Progress,
   ): Promise<void> {
     const { rows, signal } = this.#context
     const isFinished = (at: number): boolean => rangeWith(unfinished, at) === undefined
     const undelivered = unfinished.at(-1)?.first ?? Infinity
     for (let from = firstName; !signal.aborted;) {
-      const names = await rows.names('w', { prefix, from }, rowCountMax)
-      const page = names.flatMap((name) => {
-        const row = rows.get('w', name)
-        return row === undefined ? [] : { name, row }
-      })
+      const page = await rows.page('w', { prefix, from }, rowCountMax)
       const due = page.filter(({ row }) => row.tickets.some(([at]) => isFinished(at)))
+      // These come first, because a reported one then leaves its watch.
+      for (const { row } of due) {
+        const purged = row.tickets.filter(([at]) => at < purgedEnd && isFinished(at))
+        if (!(await this.#observe(row, purged))) return
+      }
       if (!(await this.#resolve(due, isFinished))) return
       const last = page.at(-1)
       if (last === undefined || last.row.offset >= undelivered) return
@@ -92,27 +91,31 @@ export class TicketWatcher {
     watches: readonly { readonly name: string; readonly row: WatchRow }[],
     isFinished: (at: number) => boolean,
   ): Promise<boolean> {
-    const context = this.#context
     const suspects: { readonly row: WatchRow; readonly tickets: WatchRow['tickets'] }[] = []
-    const isPruned = await decideEach(context, watches, (graph, { name, row }) => {
+    const isPruned = await decideEach(this.#context, watches, (graph, { name, row }) => {
       const tickets = graph.prune(name, isFinished)
       if (tickets.length > 0) suspects.push({ row, tickets })
     })
     if (!isPruned) return false
-    for (const { row, tickets } of suspects) {
-      const stored = tickets.map(([at, ref]) => ({ ref, position: { ...row, offset: offset(at) } }))
-      const image = context.deps.metadata.current()
-      const current = stored.flatMap(
-        ({ position }) => currentPosition(image, row.topic, position) ?? [],
-      )
-      const seen = await describeTickets(context, row.topic, current)
-      if (seen === undefined) return false
-      const byOffset = new Map(seen.map((job) => [job.offset, job]))
-      const isObserved = await decideEach(context, stored, (graph, { ref, position }) => {
-        graph.observe(ref, position, byOffset.get(position.offset))
-      })
-      if (!isObserved) return false
-    }
+    for (const { row, tickets } of suspects) if (!(await this.#observe(row, tickets))) return false
     return true
+  }
+
+  async #observe(
+    { topic, topicId, partition }: WatchRow,
+    tickets: WatchRow['tickets'],
+  ): Promise<boolean> {
+    const context = this.#context
+    const stored = tickets.map(([at, ref]) => ({
+      ref,
+      ticket: { topic, topicId, partition, offset: offset(at) },
+    }))
+    const image = context.deps.metadata.current()
+    const current = stored.flatMap(({ ticket }) => currentPosition(image, topic, ticket) ?? [])
+    const seen = await describeTickets(context, topic, current)
+    if (seen === undefined) return false
+    return decideEach(context, stored, (graph, { ref, ticket }) => {
+      graph.observe(ref, ticket, seen.get(ticket.offset))
+    })
   }
 }

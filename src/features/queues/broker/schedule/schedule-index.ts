@@ -19,6 +19,7 @@ import {
 } from '../../../../protocol/core/record/batch-header.ts'
 import { readRecords } from '../../../../protocol/core/record/batch-reader.ts'
 import { markerKind } from '../../../../protocol/core/record/transaction-marker.ts'
+import { rowKey } from '../../core/flow/flow-rows.ts'
 import {
   decodeEntry,
   hasValidCrc,
@@ -345,6 +346,11 @@ export class ScheduleIndex {
       range = { ...range, from: laneEnd(lane.key) }
     }
     await this.#loadSenders()
+    const flowCounts = { from: rowKey('c', ''), to: rowKey('d', '') }
+    for (const key of await this.keysIn(flowCounts, Infinity)) {
+      const value = this.row(key)
+      if (value !== undefined) this.schedule.restore({ key, value })
+    }
     const names = await store.scan(rangeOf(keyTypes.schedule), Infinity)
     await this.#visit(
       names.map(({ value }) => namedEntryId(value)),

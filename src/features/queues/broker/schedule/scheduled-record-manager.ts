@@ -26,6 +26,7 @@ import {
   unregisteredSchemaId,
 } from '../../core/api/schedules.ts'
 import { type SchedulesState } from '../../core/health.ts'
+import { currentQueueOf } from '../../core/flow/queue-incarnations.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { decodeEntry, type Sender } from '../../core/schedule/entry.ts'
 import { OccurrenceQuotas } from '../../core/schedule/repeating/occurrence-quotas.ts'
@@ -351,7 +352,8 @@ export class ScheduledRecordManager {
   /** Returns the metrics of the partitions that this broker leads. */
   metrics(): readonly Metric[] {
     const lanes = this.#ledLanes()
-    if (lanes.length === 0) return []
+    const ofFlows = this.#flowMetrics()
+    if (lanes.length === 0) return ofFlows
     const counts = countsOf(lanes)
     const byTopic = (field: 'waitingCount' | 'deadCount'): Metric['samples'] =>
       counts.map((each) => ({ labels: { topic: each.topic }, value: each[field] }))
@@ -361,7 +363,22 @@ export class ScheduledRecordManager {
       metric('sluice_scheduled_dead_letters', byTopic('deadCount')),
       metric('sluice_scheduled_late_seconds', lateMs / 1000),
       ...this.#scheduleMetrics(),
+      ...ofFlows,
     ]
+  }
+
+  #flowMetrics(): readonly Metric[] {
+    const image = this.#deps.metadata.current()
+    const sums = new Map<string, number>()
+    for (const replica of this.#replicas.values()) {
+      const found = replica.dispatcher()
+      for (const [name, count] of found.ok ? found.value.index.schedule.deadFlowJobs : []) {
+        const queue = currentQueueOf(image, name)
+        if (queue !== undefined) sums.set(queue, (sums.get(queue) ?? 0) + count)
+      }
+    }
+    const samples = Array.from(sums, ([topic, value]) => ({ labels: { topic }, value }))
+    return samples.length === 0 ? [] : [metric('sluice_flow_dead_jobs', samples)]
   }
 
   #ledSchedules(): readonly LedSchedule[] {

@@ -245,11 +245,12 @@ export class ShareCoordinator {
   ): Promise<Outcome<DescribeJobsResponse>> {
     return this.execute(request, context, (states) => {
       const reader = new JobReader(states, request.groupId, this.#deps.time.now().wallMs)
-      const unfinished = reader.unfinished(request)
+      const [unfinished, purgedEnd] = [reader.unfinished(request), reader.purgedEnd(request)]
       const firstPartitionCount = states.firstPartitionCounts(request.groupId).get(request.topicId)
       return decided([], {
         ...reader.respond(request),
         ...(unfinished.length > 0 && { unfinished }),
+        ...(purgedEnd > 0 && { purgedEnd }),
         ...(firstPartitionCount !== undefined && { firstPartitionCount }),
         ...(!states.jobs.hasBackoffRanges(request.groupId) && { isBackoffFull: true as const }),
       })

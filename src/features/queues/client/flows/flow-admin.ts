@@ -4,7 +4,12 @@ import { checkDeadline } from '../../../../client/cluster/deadline.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
-import { flowItemCountMax, type FlowJobView, type FlowQuery } from '../../core/api/flows.ts'
+import {
+  flowItemCountMax,
+  type FlowJobView,
+  type FlowListing,
+  type FlowQuery,
+} from '../../core/api/flows.ts'
 import { type JobDescription } from '../../core/api/jobs.ts'
 import { type JobLookups } from '../admin/jobs/job-lookups.ts'
 import { type CancelledJob, type JobInfo, type JobState } from '../admin/jobs/job-types.ts'
@@ -119,20 +124,22 @@ export class FlowAdmin {
 
   async count(
     query: Omit<FlowJobQuery, 'id'>,
-  ): Promise<{ readonly waiting: number; readonly dead: number }> {
-    const responses = await this.#list(query, false, 0)
+  ): Promise<Readonly<Record<'waiting' | 'dead' | 'cancelled', number>>> {
+    const responses = await this.#list(query, { state: 'waiting-children', countMax: 0 })
     return {
       waiting: responses.reduce((sum, { waitingCount }) => sum + waitingCount, 0),
       dead: responses.reduce((sum, { deadCount }) => sum + deadCount, 0),
+      cancelled: responses.reduce((sum, { cancelledCount }) => sum + cancelledCount, 0),
     }
   }
 
   async list(
     query: Omit<FlowJobQuery, 'id'>,
-    state: 'waiting-children' | 'dead',
+    state: FlowListing['state'],
     countMax: number,
   ): Promise<readonly JobInfo[]> {
-    const responses = await this.#list(query, state === 'dead', countMax)
+    const order = state !== 'waiting-children' && ({ isNewestFirst: true } as const)
+    const responses = await this.#list(query, { state, countMax, ...order })
     return responses.flatMap(({ listed }) => listed.map((view) => flowInfo(view, undefined)))
   }
 
@@ -210,10 +217,9 @@ export class FlowAdmin {
 
   async #list(
     { topic, group: queue, deadline }: Omit<FlowJobQuery, 'id'>,
-    isDead: boolean,
-    countMax: number,
+    listing: Omit<FlowListing, 'queue'>,
   ): ReturnType<FlowClient['list']> {
-    return queue === topic ? this.#client.list({ queue, isDead, countMax }, deadline) : []
+    return queue === topic ? this.#client.list({ ...listing, queue }, deadline) : []
   }
 }
 

@@ -17,6 +17,8 @@ import {
   type FlowChanged,
   type FlowFound,
   flowItemCountMax,
+  type FlowJobView,
+  type FlowListing,
   flowPartBytes,
   type FlowQuery,
 } from '../../core/api/flows.ts'
@@ -97,15 +99,27 @@ export class FlowClient {
   }
 
   /** Returns one response for each partition that can have flows. */
-  async list(
-    listing: NonNullable<DescribeFlowsRequest['listing']>,
-    deadline: Deadline,
-  ): Promise<readonly DescribeFlowsResponse[]> {
+  async list(listing: FlowListing, deadline: Deadline): Promise<readonly DescribeFlowsResponse[]> {
     const length = await this.#countPartitions(deadline)
     const lists = Array.from({ length }, async (_, scheduledPartition) =>
       this.#describe(scheduledPartition, { queries: [], listing }, deadline),
     )
     return (await Promise.all(lists)).filter((response) => response !== undefined)
+  }
+
+  /** Yields all jobs in a state, partition by partition. Each request has its own deadline. */
+  async *pages(
+    listing: Pick<FlowListing, 'queue' | 'state'>,
+    deadline: () => Deadline,
+  ): AsyncGenerator<{ readonly partition: number; readonly jobs: readonly FlowJobView[] }> {
+    const count = await this.#countPartitions(deadline())
+    for (let partition = 0; partition < count; partition++)
+      for (let after: string | undefined = ''; after !== undefined;) {
+        const page: FlowListing = { ...listing, countMax: flowItemCountMax, after }
+        const response = await this.#describe(partition, { queries: [], listing: page }, deadline())
+        yield { partition, jobs: response?.listed ?? [] }
+        after = response?.cursor
+      }
   }
 
   async #countPartitions(deadline: Deadline): Promise<number> {

@@ -5,6 +5,8 @@
 import { offset, partitionIndex } from '../../../../base/id.ts'
 import { type JobReport, lostLockFailure, progressBytesMax } from '../../core/api/jobs.ts'
 import { parseRecordId } from '../../../../protocol/core/record/record-id.ts'
+import { queueOf } from '../../../../cluster/ownership/core/names.ts'
+import { ticketIn } from '../../core/flow/flow-ids.ts'
 import { JobLookups } from '../admin/jobs/job-lookups.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
@@ -79,14 +81,19 @@ export class JobReporter<K, V> {
     report: JobReport,
     channel: { readonly announce: (job: Job<K, V>, signal: AbortSignal) => Promise<void> },
   ): Promise<boolean> {
-    const { group, ending } = this.#deps
+    const { group, topic, ending } = this.#deps
     if (report.job === undefined) return false
     job.report = { ...report }
     await channel.announce(job, ending)
     try {
       const deadline = { atMs: Infinity, signal: ending }
-      const { state, originId } = await this.#lookups.describe(group, report.job, deadline)
-      return state === 'cancelled' && originId === report.job.originId
+      const seen = await this.#lookups.describe(group, report.job, deadline)
+      // The job has just been announced, so only its flow can have made the share coordinator forget it.
+      const isLeftToFlow =
+        seen.state === 'unknown' &&
+        group === queueOf(topic.name) &&
+        ticketIn(job.record.headers) !== undefined
+      return (seen.state === 'cancelled' || isLeftToFlow) && seen.originId === report.job.originId
     } catch (cause) {
       // The caller returns the job if the run has ended, and the next attempt handles a deleted topic.
       const isDeleted = cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_ID'

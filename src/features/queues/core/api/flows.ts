@@ -130,6 +130,8 @@ const flowChange = shape({
   isReplay: optional(trueOrAbsent),
   /** For `cancel`: whether the job's deduplication window ends. Absent: only if no other share group reads the topic. */
   releasesWindow: optional(flag),
+  /** For `cancel` and `retry`: changes nothing unless the job is dead. */
+  onlyIfDead: optional(trueOrAbsent),
 })
 export type FlowChange = Value<typeof flowChange>
 
@@ -287,15 +289,19 @@ export const describeFlows = defineOperation({
     partition,
     /** At most 1,000 queries. */
     queries: list(flowQuery),
-    /** Counts a queue's jobs that wait for children or are dead, and lists those in one of these states. */
+    /** Counts a queue's jobs that wait for children, are dead or are cancelled, and lists those in one of these states. */
     listing: optional(
       shape({
         /** The name of the queue. */
         queue: text,
-        /** Lists the dead jobs instead of the waiting ones. */
-        isDead: flag,
+        /** The state of the jobs to list. */
+        state: enumOf(['waiting-children', 'dead', 'cancelled']),
         /** At most 1,000. */
         countMax: count,
+        /** Begins with the newest jobs, instead of the oldest. */
+        isNewestFirst: optional(trueOrAbsent),
+        /** The `cursor` of the previous page of the oldest jobs. */
+        after: optional(text),
       }),
     ),
   }),
@@ -308,6 +314,10 @@ export const describeFlows = defineOperation({
     waitingCount: count,
     /** The dead jobs of the listing's queue. */
     deadCount: count,
+    /** The cancelled jobs of the listing's queue. */
+    cancelledCount: count,
+    /** Set if more jobs may follow the listed ones. */
+    cursor: optional(text),
   }),
   // The leader authorizes each job by its own queue (`flow-views.ts`).
   permission: describesScheduled,
@@ -315,6 +325,7 @@ export const describeFlows = defineOperation({
   addresses: scheduledPartition,
 })
 export type DescribeFlowsRequest = Value<typeof describeFlows.request>
+export type FlowListing = NonNullable<DescribeFlowsRequest['listing']>
 export type DescribeFlowsResponse = Value<typeof describeFlows.response>
 
 export function flowRecordBytes({ key, value, headers }: FlowRecord): number {

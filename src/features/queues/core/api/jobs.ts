@@ -69,6 +69,8 @@ export const jobReport = shape({
   successor: optional(shape({ partition, offset })),
   /** With `accept`, `reject` or `discard`: only the job's flow knows its state from now on. */
   continuesInFlow: optional(trueOrAbsent),
+  /** With `discard`: only the job's flow knows how this run has ended, so the record is forgotten whatever its outcome. */
+  hasEndedInFlow: optional(trueOrAbsent),
 })
 export type JobReport = Value<typeof jobReport>
 
@@ -233,6 +235,8 @@ export const describeJobs = defineOperation({
     isBackoffFull: optional(trueOrAbsent),
     /** The counts lack finished jobs, because statuses were evicted within their retention. */
     hasEvicted: optional(trueOrAbsent),
+    /** For `unfinishedBefore`: no purge has reached this offset in any of those partitions. Absent if there was none. */
+    purgedEnd: optional(offset),
   }),
   // Errors and results are as confidential as the records themselves.
   permission: (access, request) =>

@@ -3,8 +3,8 @@
  * batch as the states, so a job's status never disagrees with its delivery state.
  *
  * Invariants:
- * - A job's outcome is set once, except that a dead job can be retried. Changes may be repeated, and those
- *   of different partitions arrive in any order.
+ * - A job's outcome is set once, except that a dead job can be retried, and that a flow takes over its cancelled
+ *   jobs. Changes may be repeated, and those of different partitions arrive in any order.
  * - A status is deleted only together with its window, or with a window that starts above it.
  */
 import { present } from '../../../../base/assert.ts'
@@ -313,6 +313,10 @@ function changed(
     const retry = { ...report.successor, topicId: context.at.topicId }
     const times = { changedAtMs: wallMs, expiresAtMs: wallMs + retentionMs }
     return { ...emptyStatus, ...times, generation: before.generation, outcome: event, retry }
+  }
+  if (event === 'cancelled' && report.hasEndedInFlow) {
+    const expiresAtMs = Math.max(wallMs, before.retryAtMs) + statusRetentionMs
+    return leftToFlow({ ...before, changedAtMs: wallMs, expiresAtMs })
   }
   const isOfRetry = report.job !== undefined
   // A dead-letter retry for one group starts the job again in the retry topic, where it has no attempts yet.

@@ -166,6 +166,13 @@ export class JobReader {
     })
   }
 
+  /** The highest end of a purge in the partitions of `unfinishedBefore`, or 0. */
+  purgedEnd({ topicId, unfinishedBefore = [] }: DescribeJobsRequest): Offset {
+    const endOf = ({ partition }: Pick<PartitionId, 'partition'>): number =>
+      this.#source.jobs.windowOf(this.#groupId, { topicId, partition })?.purgedEnd ?? 0
+    return offset(unfinishedBefore.reduce((most, one) => Math.max(most, endOf(one)), 0))
+  }
+
   shareOf(id: PartitionId): SavedShare | undefined {
     const key = partitionKey(id)
     if (!this.#shares.has(key)) {

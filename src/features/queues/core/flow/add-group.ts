@@ -23,7 +23,7 @@ import { type Entry } from '../schedule/entry.ts'
 import { type FlowAccess } from './flow-access.ts'
 import { type FlowGraph } from './flow-graph.ts'
 import { groupOf, isAdopted, isGroupId, isTicketHeader, refAt, refOf } from './flow-ids.ts'
-import { type GroupRow, type JobRow, positionName, type Staging } from './flow-rows.ts'
+import { type GroupRow, type JobRow, type Staging } from './flow-rows.ts'
 import { present } from '../../../../base/assert.ts'
 
 /** The job for which a group holds the children. */
@@ -88,7 +88,7 @@ function hasLeftQueue(
 ): boolean {
   if (run > 0 || position === undefined || (state !== 'completed' && state !== 'cancelled'))
     return false
-  return graph.table.get('d', `${graph.flowOf(ref)} ${positionName(position)}`) === undefined
+  return !graph.hasDiscard(ref, position)
 }
 
 function addPart(call: Call): Outcome<FlowChanged> {

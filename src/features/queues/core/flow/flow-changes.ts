@@ -28,7 +28,8 @@ export function decideFlowChange(
   if (job === undefined) return { isDone: false }
   if (action === 'complete' || action === 'fail') return endRun(graph, ref, job, change)
   const state = publicStateOf(job)
-  if (state === 'completed') return { isDone: false, state }
+  if (state === 'completed' || (change.onlyIfDead && state !== 'dead'))
+    return { isDone: false, state }
   if (action === 'supersede') return { isDone: supersede(graph, ref, job, change.run), state }
   // The change can reach every queue of the flow.
   for (const other of graph.table.get('g', graph.flowOf(ref))?.queues ?? []) {

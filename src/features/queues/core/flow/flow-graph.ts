@@ -171,7 +171,7 @@ export class FlowGraph implements FlowHooks {
     this.table.put('d', name, undefined)
     const job = row?.ref === undefined ? undefined : this.table.get('j', row.ref)
     if (row?.ref === undefined || job?.state !== 'suspending' || !isAt(job, row)) return
-    const { ref } = row
+    const { ref, ...ticket } = row
     if (seen?.state !== 'cancelled' && seen?.state !== 'completed' && seen?.state !== 'dead') {
       this.start(ref, job)
       return
@@ -179,6 +179,7 @@ export class FlowGraph implements FlowHooks {
     // The ticket was cancelled or ended in another way first. A plain job then stays one.
     this.cancel(ref, job)
     if (isAdopted(ref) && job.run === 0) this.expireIn(groupOf(ref), 0)
+    else this.#discard(ref, ticket)
   }
 
   /** Drops the finished tickets from a watch. Returns those whose jobs are still queued, which stay in it. */
@@ -195,8 +196,11 @@ export class FlowGraph implements FlowHooks {
   }
 
   /** Ends a job whose ticket has left its queue without a report. Without `seen`, its topic was deleted. */
-  observe(ref: string, position: TicketPosition, seen: JobDescription | undefined): void {
-    const job = this.#jobAt(ref, position)
+  observe(ref: string, ticket: DiscardRow, seen: JobDescription | undefined): void {
+    const job = this.#jobAt(ref, ticket)
+    // A purge has overtaken the acknowledgement of a run whose end is reported. A suspension has its own discard.
+    if (job === undefined && seen?.state === 'cancelled' && !this.hasDiscard(ref, ticket))
+      this.#discard(ref, ticket)
     if (job === undefined) return
     const { state, attempts, lastError, result, successor, isInferred } = seen ?? {}
     // A record that was deleted before it ran also looks completed.
@@ -206,10 +210,8 @@ export class FlowGraph implements FlowHooks {
       job.bytes = result
       this.table.charge(result?.length)
       this.complete(ref, job, { attempts })
-    } else if (state === 'cancelled') {
-      job.position = undefined
-      this.cancel(ref, job)
-    } else if (state === undefined)
+    } else if (state === 'cancelled') this.cancel(ref, job)
+    else if (state === undefined)
       this.fail(ref, job, { error: `the topic ${job.topic} was deleted` })
     else if (state === 'dead' || isLost) {
       const lost = `its record left ${job.topic} without an outcome, as after a deletion of records or a reset of offsets`
@@ -285,6 +287,10 @@ export class FlowGraph implements FlowHooks {
     const incarnation = incarnationOf(this.round.validator.image, queue)
     if (incarnation !== undefined)
       group.incarnations = [...(group.incarnations ?? []), listedQueue(queue, incarnation)]
+  }
+
+  hasDiscard(ref: string, position: TicketPosition): boolean {
+    return this.table.get('d', `${this.flowOf(ref)} ${positionName(position)}`) !== undefined
   }
 
   flowOf(ref: string): string {
@@ -506,7 +512,7 @@ export class FlowGraph implements FlowHooks {
 
   #incarnationOf(ref: string, { topic, incarnation }: JobRow): string | undefined {
     if (incarnation !== undefined) return incarnation
-    const prefix = listedQueue(queueOf(topic), '')
+    const prefix = listedQueue(queueOf(topic))
     const { incarnations } = this.table.get('g', groupOf(ref)) ?? {}
     return incarnations?.find((name) => name.startsWith(prefix))?.slice(prefix.length)
   }
@@ -519,11 +525,12 @@ export class FlowGraph implements FlowHooks {
 
   #list(ref: string, job: JobRow, sign: 1 | -1): void {
     const { state, topic } = job
-    if (state !== 'waiting' && state !== 'dead') return
+    if (state !== 'waiting' && state !== 'dead' && state !== 'cancelled') return
     const queue = listedQueue(queueOf(topic), this.#incarnationOf(ref, job))
-    const counts = this.table.get('c', queue) ?? { waiting: 0, dead: 0 }
-    counts[state] += sign
-    this.table.put('c', queue, counts.waiting + counts.dead > 0 ? counts : undefined)
+    const counts = this.table.get('c', queue) ?? {}
+    counts[state] = (counts[state] ?? 0) + sign
+    const { waiting = 0, dead = 0, cancelled = 0 } = counts
+    this.table.put('c', queue, waiting + dead + cancelled > 0 ? counts : undefined)
     this.table.put('l', listName(queue, state, ref), sign > 0 ? {} : undefined)
   }
 

@@ -111,7 +111,7 @@ export interface JobEnd {
 /** A ticket that its partition leader must discard. */
 export interface DiscardRow extends TicketPosition {
   readonly topic: string
-  /** The suspending job, which waits for the outcome. Absent for a cancellation. */
+  /** The suspending job, which waits for the outcome. Absent for a cancellation, or a stale ticket. */
   readonly ref?: string
 }
 
@@ -122,10 +122,10 @@ export interface WatchRow extends TicketPosition {
   readonly tickets: readonly (readonly [number, string])[]
 }
 
-export interface QueueCountsRow {
-  waiting: number
-  dead: number
-}
+/** The states in which only its flow knows a job, because it has no ticket. */
+export type ListedState = 'waiting' | 'dead' | 'cancelled'
+
+export type QueueCountsRow = Partial<Record<ListedState, number>>
 
 /** The value of each kind of row, by the letter of its key. */
 export interface Rows {
@@ -196,7 +196,7 @@ export function rowNameOf(key: Uint8Array): string {
   return textOf(key.subarray(2))
 }
 
-export function listName(queue: string, state: keyof QueueCountsRow, ref = ''): string {
+export function listName(queue: string, state: ListedState, ref = ''): string {
   return `${queue} ${state} ${ref}`
 }
 

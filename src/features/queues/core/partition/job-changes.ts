@@ -152,13 +152,18 @@ export class PendingJobChanges {
     }
     const { phase = 'free', deliveryCount: attempts = 0, isDiscarded = false } = range ?? {}
     const isUnfinished = !wasFinished && !isDiscarded && (phase === 'free' || phase === 'held')
-    const { job, continuesInFlow } = report
+    const { job, continuesInFlow, hasEndedInFlow } = report
     const cancelledIn = phase === 'held' ? 'running' : attempts > 0 ? 'retrying' : 'waiting'
     this.#add({
       offset: first,
       event: 'cancelled',
       ...(isUnfinished && { cancelledIn }),
-      report: { attempts, ...(job && { job }), ...(continuesInFlow && { continuesInFlow }) },
+      report: {
+        attempts,
+        ...(job && { job }),
+        ...(continuesInFlow && { continuesInFlow }),
+        ...(hasEndedInFlow && { hasEndedInFlow }),
+      },
     })
   }
 

@@ -10,6 +10,7 @@
 import { ByteReader, ByteWriter } from '../../../../base/bytes.ts'
 import { setInt32, setInt64 } from '../../../../base/big-endian.ts'
 import { offset, type Offset, partitionKey } from '../../../../base/id.ts'
+import { decodeRow, isRowOf, rowNameOf } from '../flow/flow-rows.ts'
 import {
   decodeEntry,
   laneBytes,
@@ -97,9 +98,11 @@ export class Schedule {
   /** The schedules, by their entry IDs. */
   readonly summaries = new Map<Offset, ScheduleSummary>()
   readonly senders = new SenderCounts()
+  /** The numbers of dead jobs in flows, by the names of their `c` rows. */
+  readonly deadFlowJobs = new Map<string, number>()
   readonly #held = new Map<number, HeldBatch[]>()
 
-  /** Loads the row of a delivery batch, a held batch, a lane or a sender into memory. */
+  /** Loads the row of a delivery batch, a held batch, a lane, a sender or the counts of flows into memory. */
   restore({ key, value }: Row): void {
     if (key[0] === keyTypes.sender) this.senders.restore(key, value)
     else if (key[0] === keyTypes.lane) {
@@ -111,7 +114,7 @@ export class Schedule {
       this.#trackHeld({ producerId, from, to: offset(new ByteReader(value).int64()) })
     } else {
       const record = scheduleCodec.decode({ key, value })
-      if (record !== undefined) this.#trackDelivery(record)
+      if (record !== undefined) this.#track(record)
     }
   }
 
@@ -135,7 +138,7 @@ export class Schedule {
     const { key = new Uint8Array(0), value } = scheduleCodec.encode(record)
     draft.put(key, value)
     if (record.type !== 'entry') {
-      this.#trackDelivery(record)
+      this.#track(record)
       return
     }
     const { id, bytes } = record
@@ -215,10 +218,14 @@ export class Schedule {
     return lane
   }
 
-  #trackDelivery(record: ScheduleRecord): void {
+  #track(record: ScheduleRecord): void {
     if (record.type === 'delivery')
       this.deliveries.set(partitionKey(record.delivery), record.delivery)
     if (record.type === 'delivery-ended') this.deliveries.delete(partitionKey(record.target))
+    if (record.type !== 'flow' || !isRowOf('c', record.key)) return
+    const { dead = 0 } = record.value === undefined ? {} : decodeRow('c', record.value)
+    if (dead > 0) this.deadFlowJobs.set(rowNameOf(record.key), dead)
+    else this.deadFlowJobs.delete(rowNameOf(record.key))
   }
 
   #trackHeld(batch: HeldBatch): void {

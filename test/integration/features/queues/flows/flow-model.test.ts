@@ -258,14 +258,18 @@ class Run {
     await Promise.all(this.#workers.map(async (worker) => worker.close()))
   }
 
-  /** The lists have exactly the dead jobs that the flows have. */
+  /** The lists have exactly the dead jobs that the flows have, and each cancelled one once. */
   async #expectAtRest(queue: Queues[number]): Promise<void> {
     const outlines = this.#roots().map(
       async (root) => (await this.#queueOf(root).flow(root.id ?? '')) ?? [],
     )
-    const dead = (await Promise.all(outlines))
-      .flat()
-      .filter((job) => job.queue === queue.name && job.state === 'dead')
+    const own = (await Promise.all(outlines)).flat().filter((job) => job.queue === queue.name)
+    const dead = own.filter(({ state }) => state === 'dead')
+    const cancelled = (await queue.list('cancelled', { countMax: 1000 })).map(({ id }) => id)
+    // The others are plain jobs.
+    expect(cancelled.filter((id) => own.some((job) => job.id === id)).toSorted()).toEqual(
+      own.flatMap(({ id = '', state }) => (state === 'cancelled' ? id : [])).toSorted(),
+    )
     const { waitingChildren = 0, ...counts } = await queue.counts()
     expect({ ...counts, waitingChildren }).toMatchObject({
       scheduled: 0,
@@ -274,6 +278,7 @@ class Run {
       retrying: 0,
       waitingChildren: 0,
       dead: dead.length,
+      cancelled: cancelled.length,
     })
     expect(new Set((await queue.list('dead')).map(({ id }) => id))).toEqual(
       new Set(dead.map(({ id }) => id)),

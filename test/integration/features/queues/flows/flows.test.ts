@@ -225,13 +225,18 @@ test('cancelling a parent cancels its descendants in every state, and none start
   expect((await statesOf(queue, root.id)).filter((state) => !state.endsWith('cancelled'))).toEqual([
     ' completed',
   ])
-  expect(await queue.counts()).toMatchObject({
-    scheduled: 0,
-    waiting: 0,
-    running: 0,
-    retrying: 0,
-    completed: 1,
-  })
+  expect([await queue.counts(), await idle.counts()]).toEqual([
+    { ...none, completed: 1, cancelled: 6 },
+    { ...none, cancelled: 2 },
+  ])
+  expect((await queue.list('cancelled')).map(({ value }) => value)).toEqual([
+    'scheduled',
+    'suspended',
+    'retrying later',
+    'retrying',
+    'running',
+    'root',
+  ])
   await expect(root.result()).rejects.toMatchObject({ code: 'JOB_CANCELLED' })
 })
 
@@ -247,6 +252,11 @@ test('a cancelled child fails its parent, whose retry runs it after all', async 
   await using _worker = queue.work(({ value }) => String(runs.push(value)))
   await root.result()
   expect(runs).toEqual(['child', 'root'])
+  await on.cluster.advance(500)
+  expect([await queue.counts(), await queue.list('cancelled')]).toEqual([
+    { ...none, completed: 2 },
+    [],
+  ])
 })
 
 test('a dead flow stays for months, and a finished one expires with its results', async () => {
@@ -271,4 +281,14 @@ test('a dead flow stays for months, and a finished one expires with its results'
   }
   await on.cluster.advance(3_700_000)
   expect([await queue.get(root.id), await queue.flow(root.id)]).toEqual([undefined, undefined])
+})
+
+test('the jobs of a cancelled flow are counted until it expires', async () => {
+  const queue = await on.open()
+  const root = await queue.add('root', { children: [queue.job('child')] })
+  await on.cluster.advance(500)
+  await root.cancel()
+  expect(await queue.counts()).toEqual({ ...none, cancelled: 2 })
+  await on.cluster.advance(86_500_000)
+  expect([await queue.counts(), await queue.list('cancelled')]).toEqual([none, []])
 })

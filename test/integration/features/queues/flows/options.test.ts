@@ -1,5 +1,7 @@
 /** Tests flows with the other options and operations of queues, and with ACLs. */
+import { once } from 'node:events'
 import { expect, test } from 'vitest'
+import { RetryAfterError } from '../../../../../src/app/sdk/index.ts'
 import { type NewAcl } from '../../../../../src/client/admin/security-admin.ts'
 import { flowTable } from '../../../../../src/features/queues/cli/flow-table.ts'
 import { onCluster } from '../../../client/cluster-fixture.ts'
@@ -17,11 +19,27 @@ test('a purge cancels the waiting parents of a queue, and fails those of its chi
   expect(await children.purge()).toBe(2)
   await on.cluster.advance(5000)
   expect(await statesOf(parents, first.id)).toEqual(['dead', ' cancelled', ' cancelled'])
+  expect(await children.counts()).toMatchObject({ cancelled: 2 })
   await first.retry()
+  expect(await children.counts()).toMatchObject({ cancelled: 0 })
   expect(await statesOf(parents, first.id)).toEqual(['waiting-children', ' waiting', ' scheduled'])
   expect(await parents.purge()).toBe(1)
   expect(await statesOf(parents, first.id)).toEqual(['cancelled', ' cancelled', ' cancelled'])
-  expect(await children.counts()).toMatchObject({ waiting: 0, scheduled: 0 })
+  expect(await children.counts()).toMatchObject({ waiting: 0, scheduled: 0, cancelled: 2 })
+  expect(await parents.list('cancelled')).toMatchObject([{ id: first.id }])
+})
+
+test('a child that completes during a purge is counted as completed', async () => {
+  const [parents, children] = [await on.open(), await on.open()]
+  await using _children = children.work(async (_, { signal }) =>
+    once(signal, 'abort').then(() => 'done'),
+  )
+  const parent = await parents.add('p', { children: [children.job('c')] })
+  await on.cluster.advance(500)
+  await children.purge()
+  await on.cluster.advance(10_000)
+  expect(await statesOf(parents, parent.id)).toEqual(['waiting', ' completed'])
+  expect(await children.counts()).toMatchObject({ completed: 1, cancelled: 0 })
 })
 
 test('the jobs of a deleted queue are dead, and run once it exists again', async () => {
@@ -52,6 +70,23 @@ test('a child that a lower-level worker completes still releases its parent', as
   expect(await (await parents.add('p', { children: [children.job('c')] })).result()).toBe(
     'from below',
   )
+  await lower.close()
+  await running
+})
+
+test('a lower-level worker does not run a child that was cancelled in a long backoff', async () => {
+  const [parents, children] = [await on.open(), await on.open()]
+  await using lower = on.client.queue(children.name, { group: children.name })
+  let runCount = 0
+  const running = lower.run(() => {
+    runCount += 1
+    throw new RetryAfterError(600_000)
+  })
+  const parent = await parents.add('p', { children: [children.job('c')] })
+  await on.cluster.advance(3000)
+  await parent.cancel()
+  await on.cluster.advance(700_000)
+  expect([runCount, await children.counts()]).toMatchObject([1, { retrying: 0, cancelled: 1 }])
   await lower.close()
   await running
 })
@@ -151,7 +186,7 @@ test('every call needs its ACLs on each queue of the flow', async () => {
     ]),
     ...grant('sender', 'write', ['p', 'c']),
     ...grant('partial', 'write', ['p']),
-    ...grant('partial', 'read', ['p']),
+    ...grant('partial', 'read', ['p', 'c.dead']),
     ...grant('worker', 'read', ['p', 'c']),
     ...grant('worker', 'write', ['p.dead', 'c.dead']),
   ]
@@ -202,6 +237,8 @@ test('every call needs its ACLs on each queue of the flow', async () => {
       ])
       expect(seen).toMatch(/a child has failed/)
       expect(seen).not.toMatch(/SECRET|"c"/)
+      expect(await worker.client.admin.deadLetters.list('c.dead')).toMatchObject({ count: 1 })
+      expect(await partial.client.admin.deadLetters.list('c.dead')).toMatchObject({ count: 0 })
       await expect(partial.p.retry(id)).rejects.toMatchObject(denied)
       isBroken = false
       await worker.p.retry(id)

@@ -1,12 +1,19 @@
 /**
- * Implements `admin.deadLetters`: lists, retries and deletes dead-letter records. Every call covers both kinds that a
- * topic can have. These are scheduled records that could not be delivered to it, which the cluster keeps, and its own
- * records if it is the dead-letter topic of a group or Streams application (`dead-letter-topic.ts`).
+ * Implements `admin.deadLetters`: lists, retries and deletes dead-letter records. Every call covers all kinds that a
+ * topic can have. These are scheduled records that could not be delivered to it, which the cluster keeps, its own
+ * records if it is the dead-letter topic of a group or Streams application (`dead-letter-topic.ts`), and the dead jobs
+ * in the flows of its job queue (`dead-flow-jobs.ts`).
  */
 import { type ScheduledEntry, scheduleIdOf } from '../../../core/api/scheduled.ts'
 import { producerDefaults } from '../../../../../config/client-defaults.ts'
 import { type ClusterView } from '../../../../../client/cluster/cluster-view.ts'
-import { type DeadLetterSelector, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
+import { changeDeadFlowJobs, type DeadFlowJob, deadFlowJobs } from './dead-flow-jobs.ts'
+import {
+  type DeadLetterSelector,
+  ListSnapshot,
+  type RecordSource,
+  selectorOf,
+} from './dead-letter-selection.ts'
 import {
   type DeadLetterAction,
   DeadLetterTopic,
@@ -32,7 +39,7 @@ export { type DeadLetterSelector } from './dead-letter-selection.ts'
 
 /** A dead-letter record. */
 export interface DeadLetter {
-  /** The `scheduleId` of a scheduled record (`2-1517`), or the partition and offset in a dead-letter topic (`0@17`). */
+  /** The `scheduleId` of a scheduled record (`2-1517`), the partition and offset in a dead-letter topic (`0@17`), or the ID of a job in a flow. */
   readonly id: string
   /** The ID of the job, if a queue worker dead-lettered the record. */
   readonly jobId?: string
@@ -89,6 +96,7 @@ export interface DeadLetterRetryResult {
 }
 
 type FoundRecord =
+  | ({ readonly type: 'flow'; readonly letter: DeadLetter } & DeadFlowJob)
   | { readonly type: 'scheduled'; readonly letter: DeadLetter }
   | {
       readonly type: 'topic'
@@ -113,7 +121,9 @@ const pageBytesMax = 4 * 1024 * 1024
 
 /**
  * Manages dead-letter records. Available as `client.admin.deadLetters`. Every call accepts `signal` and a per-request
- * `timeoutMs`, requires read permission on the topic, and rejects with `SluiceError`.
+ * `timeoutMs`, requires read permission on the topic, and rejects with `SluiceError`. The dead-letter topic of a job
+ * queue also stands for the dead jobs of its flows: `retry` retries them in their flows, and `delete` cancels them with
+ * their descendants.
  *
  * @example
  * const { reasons } = await client.admin.deadLetters.list('jobs.dead')
@@ -143,7 +153,7 @@ export class DeadLetterAdmin {
     let count = 0
     const note = (found: FoundRecord): void => {
       const { letter: deadLetter } = found
-      snapshot.add(deadLetter, found.type === 'topic' ? found.topic.id : undefined)
+      snapshot.add(deadLetter, sourceOf(found))
       const isKnown = counts.has(deadLetter.reason) || counts.size < reasonCountMax
       const reason = isKnown ? deadLetter.reason : '(other reasons)'
       counts.set(reason, (counts.get(reason) ?? 0) + 1)
@@ -213,6 +223,8 @@ export class DeadLetterAdmin {
         leftCount -= chunk.length
         const ids = chunk.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
         count += (await this.#scheduled.change({ action }, ids, call)).doneCount
+        const inFlows = chunk.filter((found) => found.type === 'flow')
+        count += await changeDeadFlowJobs(deps, action, inFlows)
         const all = chunk.filter((found) => found.type === 'topic')
         const selected = all.filter(({ stored }) => action === 'cancel' || stored.hasContent)
         const incomplete = all.filter(({ stored }) => action === 'retry' && !stored.hasContent)
@@ -333,6 +345,8 @@ export class DeadLetterAdmin {
       }
     }
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    for await (const jobs of deadFlowJobs(parts, name))
+      yield jobs.map(fromFlow).filter((found) => isSelected(found.letter, sourceOf(found)))
     const topic = await DeadLetterTopic.open(parts, name)
     if (topic === undefined) return
     let chunk: FoundRecord[] = []
@@ -370,6 +384,11 @@ async function checkRoutes(
     }
 }
 
+function sourceOf(found: FoundRecord): RecordSource {
+  if (found.type === 'flow') return found.partition
+  return found.type === 'topic' ? found.topic.id : undefined
+}
+
 function isUnique({ headers }: Pick<DeadRecord, 'headers'>): boolean {
   return uniqueIdIn(headers) !== undefined
 }
@@ -382,6 +401,13 @@ function fromScheduled(
   const { reason = '', atMs, key, value, valueBytes } = entry
   const id = scheduleIdOf(scheduledPartition, entry.id)
   return { id, reason, atMs, topic, group: undefined, key, value, valueBytes }
+}
+
+function fromFlow({ job, partition }: DeadFlowJob): FoundRecord {
+  const { jobId, topic, lastError: reason = '', atMs = 0, key, value, valueBytes = 0 } = job
+  const group = queueOf(topic)
+  const letter = { id: jobId, jobId, reason, atMs, topic, group, key, value, valueBytes }
+  return { type: 'flow', letter, job, partition }
 }
 
 function fromTopic({

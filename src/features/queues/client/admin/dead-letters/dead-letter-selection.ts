@@ -31,6 +31,9 @@ interface Candidate {
   readonly atMs: number
 }
 
+/** The ID of the dead-letter topic, the partition of `__scheduled` for a job of a flow, or undefined for a scheduled record. */
+export type RecordSource = string | number | undefined
+
 /** Records are listed partition by partition, each in ascending order of `[time, offset]`. */
 type Position = readonly [timeMs: number, offset: number]
 
@@ -53,13 +56,12 @@ export class ListSnapshot {
     return snapshot
   }
 
-  /** `topicId` is that of the dead-letter topic, and undefined for a scheduled record. */
-  add(record: Candidate, topicId: string | undefined): void {
-    if (!this.includes(record, topicId)) this.#last.set(...positionOf(record, topicId))
+  add(record: Candidate, source: RecordSource): void {
+    if (!this.includes(record, source)) this.#last.set(...positionOf(record, source))
   }
 
-  includes(record: Candidate, topicId: string | undefined): boolean {
-    const [partition, [timeMs, offset]] = positionOf(record, topicId)
+  includes(record: Candidate, source: RecordSource): boolean {
+    const [partition, [timeMs, offset]] = positionOf(record, source)
     const [lastTimeMs, lastOffset] = this.#last.get(partition) ?? [-1, -1]
     return timeMs === lastTimeMs ? offset <= lastOffset : timeMs < lastTimeMs
   }
@@ -70,19 +72,20 @@ export class ListSnapshot {
   }
 }
 
-/** A scheduled record keeps its ID when it fails, so only the time of the failure shows that it is new. */
-function positionOf({ id, atMs }: Candidate, topicId: string | undefined): [string, Position] {
+/** A scheduled record or a job of a flow keeps its ID when it fails, so only the time of the failure shows that it is new. */
+function positionOf({ id, atMs }: Candidate, source: RecordSource): [string, Position] {
+  if (typeof source === 'number') return [`flows-${source}`, [atMs, 0]]
   const [partition = '', offset] = id.split(/[-@]/)
-  return topicId === undefined
+  return source === undefined
     ? [`-${partition}`, [atMs, Number(offset)]]
-    : [`${topicId}@${partition}`, [0, Number(offset)]]
+    : [`${source}@${partition}`, [0, Number(offset)]]
 }
 
 /** Checks the options of the method `action`, and returns the test that they describe. It ignores `countMax`. */
 export function selectorOf(
   action: 'list' | 'retry' | 'delete',
   options: DeadLetterSelector,
-): (record: Candidate, topicId: string | undefined) => boolean {
+): (record: Candidate, source: RecordSource) => boolean {
   checkSelector(`deadLetters.${action}`, options, [
     ...optionNames,
     ...(action === 'retry' ? ['allGroups'] : []),
@@ -98,11 +101,11 @@ export function selectorOf(
     throw invalid(`countMax must be an integer of at least 0, not ${countMax}`)
   const chosen = ids && new Set(ids)
   const listed = snapshot === undefined ? undefined : ListSnapshot.parse(snapshot)
-  return (record, topicId) =>
+  return (record, source) =>
     record.reason.includes(reason ?? '') &&
     record.reason === (exactReason ?? record.reason) &&
     (chosen === undefined || chosen.has(record.id) || chosen.has(record.jobId ?? record.id)) &&
-    (listed?.includes(record, topicId) ?? true)
+    (listed?.includes(record, source) ?? true)
 }
 
 function isCollection(value: unknown): boolean {

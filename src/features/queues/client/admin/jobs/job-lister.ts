@@ -81,7 +81,7 @@ export class JobLister {
       if (state === 'scheduled' || state === 'dead')
         lists.push(await this.#listDelayed(level, state, readCount))
     }
-    if (state === 'dead' || state === 'waiting-children')
+    if (state === 'dead' || state === 'cancelled' || state === 'waiting-children')
       lists.push(await this.#finder.flows.list(query, state, readCount))
     return lists
       .flatMap((jobs) => jobs.map((job, turn) => ({ job, turn })))
@@ -150,8 +150,8 @@ export class JobLister {
     if (hasEvicted) inexact.add('completed').add('dead').add('cancelled')
     const isQuick = quick || !exact.includes('dead')
     const dead = await this.#dead.corrections(query, isQuick ? quickDeadCountMax : Infinity)
-    sums.dead = Math.max(0, sums.dead + dead.forgotten.length - dead.handled.length)
-    sums.dead += inFlows.dead
+    sums.dead = Math.max(0, sums.dead + dead.forgotten.length - dead.handled.length) + inFlows.dead
+    sums.cancelled += inFlows.cancelled
     if (!dead.isComplete) inexact.add('dead')
     const counts = inFlows.waiting === 0 ? sums : { ...sums, waitingChildren: inFlows.waiting }
     return inexact.size === 0
