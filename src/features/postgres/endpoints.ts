@@ -35,7 +35,10 @@ const connectorRow = object(
     ok: described('Whether the connector passes its health check.', flag),
     note: described('A condition that needs attention.', nullable(text)),
   },
-  { isOutbox: described('Set for a source that delivers an outbox.', flag) },
+  {
+    isOutbox: described('Set for a source that delivers an outbox.', flag),
+    unresponsiveMs: described('How long PostgreSQL has not responded. Set from 10 s on.', integer),
+  },
 )
 export type ConnectorRow = Json<typeof connectorRow>
 

@@ -8,6 +8,8 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { serde, topic } from '../../../src/app/sdk/index.ts'
+import { connectorFinding } from '../../../src/features/postgres/admin/check-connectors.ts'
+import { readConnectors } from '../../../src/features/postgres/sdk/status.ts'
 import { peakResidentMiB } from '../../bench/proc.ts'
 import { outputOf } from '../external-programs.ts'
 import { isInterop, type Pipeline, usePipelines } from './pipeline.ts'
@@ -147,6 +149,30 @@ describe.runIf(isInterop)('on one broker', () => {
       expect(peakMiB()).toBeLessThan(500)
       offsetCount = await offsetCountOf(db, 't')
     }
+  })
+
+  test('a source whose PostgreSQL is frozen reports an unknown lag, and fails its check', async () => {
+    const db = await create('CREATE TABLE t (id int PRIMARY KEY)')
+    await db.source().reach('running')
+    const statusOf = async (): Promise<unknown> => {
+      const status = (await readConnectors(db.client)).find(({ name }) => name === db.name)
+      return status && { ...connectorFinding(status), isLagKnown: status.lag !== null }
+    }
+    await expect.poll(statusOf, patiently).toMatchObject({ isOk: true, isLagKnown: true })
+    const backends = await db.sql(
+      `SELECT pid FROM pg_stat_activity WHERE application_name = 'sluice ${db.name}'`,
+    )
+    for (const [pid] of backends) process.kill(Number(pid), 'SIGSTOP')
+    try {
+      await expect.poll(statusOf, { timeout: 30_000 }).toMatchObject({
+        isOk: false,
+        isLagKnown: false,
+        message: expect.stringContaining('has had no response from PostgreSQL') as unknown,
+      })
+    } finally {
+      for (const [pid] of backends) process.kill(Number(pid), 'SIGCONT')
+    }
+    await expect.poll(statusOf, patiently).toMatchObject({ isOk: true, isLagKnown: true })
   })
 
   test('a standby replaces a frozen source, which repeats nothing when it resumes', async () => {

@@ -34,6 +34,13 @@ export function connectorFinding(status: ConnectorStatus): Finding {
     const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other table')}`
     return bad(check, `${subject} is not capturing ${first.table}${more}: ${first.error}`)
   }
+  // A sink also waits during its own long statements, such as `ALTER TABLE`, and fails the check by its lag.
+  const isBehind = lagMs !== null && lagMs > lagMsMax
+  if (status.unresponsiveMs !== undefined && !isBehind)
+    return (kind === 'source' ? bad : note)(
+      check,
+      `${subject} has had no response from PostgreSQL for ${formatDuration(status.unresponsiveMs)}. Check the database, its locks and the network.`,
+    )
   switch (state) {
     case 'failed':
       return bad(check, `${subject} has failed: ${error ?? ''}`)
@@ -62,7 +69,7 @@ export function connectorFinding(status: ConnectorStatus): Finding {
       check,
       `${subject} is retrying ${counted(rejectedCount, 'row')} in sluice.outbox_failed. The first is ${error ?? ''}`,
     )
-  if (lagMs !== null && lagMs > lagMsMax)
+  if (isBehind)
     return bad(
       check,
       `${subject} is ${formatDuration(lagMs)} behind (${formatLag(status)}). Check its warnings and the load of its host and database.`,

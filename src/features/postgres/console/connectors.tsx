@@ -39,6 +39,12 @@ export function Connectors(): VNode {
   )
 }
 
+function lagText({ kind, lag, isOutbox }: ConnectorRow): string {
+  if (lag === null) return 'unknown'
+  if (isOutbox === true) return counted(lag, 'row')
+  return kind === 'source' ? `${size(lag)} of WAL` : counted(lag, 'offset')
+}
+
 const columns: readonly Column<ConnectorRow>[] = [
   {
     head: 'Connector',
@@ -49,15 +55,17 @@ const columns: readonly Column<ConnectorRow>[] = [
   {
     head: 'State',
     by: ({ state }) => state,
-    cell: ({ state, ok }) => (
-      <Badge tone={!ok ? 'bad' : state === 'running' ? 'good' : 'plain'}>{state}</Badge>
-    ),
+    cell: ({ state, ok, unresponsiveMs }) =>
+      unresponsiveMs === undefined ? (
+        <Badge tone={!ok ? 'bad' : state === 'running' ? 'good' : 'plain'}>{state}</Badge>
+      ) : (
+        <Badge tone={ok ? 'warn' : 'bad'}>waiting for PostgreSQL</Badge>
+      ),
   },
   {
     head: 'Lag',
     is: 'number',
-    cell: ({ kind, lag, isOutbox }) =>
-      kind === 'source' && isOutbox !== true ? size(lag) : count(lag),
+    cell: lagText,
   },
   {
     head: 'Behind',

@@ -116,7 +116,7 @@ async function runSession<Options extends ConnectorOptions>(
     poll(async () => {
       if (status.isClientClosed) throw new SluiceError('CLOSED', 'the client is closed')
       // An empty statement resets the server's idle timeouts, even in a failed transaction.
-      await database.query(';')
+      await status.timePing(database.query(';'))
     })
     while (
       (

@@ -16,6 +16,7 @@ import { entryRecord, stateEntries } from './state-topic.ts'
 import { type ConnectorStatus, failedTablesMax, unknownStatus } from './status.ts'
 
 const timeoutMs = 3000
+const unresponsiveMsMin = 10_000
 const samplesMax = 10_000
 
 export class StatusReporter {
@@ -26,6 +27,8 @@ export class StatusReporter {
   #status: ConnectorStatus
   #lastRejection: string | null = null
   #hasTopic = false
+  /** Set while a ping awaits its response. */
+  #pingedAtMs: number | undefined
   /** When the input first had each end that the connector has not reached. */
   #samples: { readonly end: number; readonly atMs: number }[] = []
 
@@ -60,6 +63,12 @@ export class StatusReporter {
     }
     if (!topics.has(this.#topic)) await this.#client.admin.createTopic(this.#topic, options)
     this.#hasTopic = true
+  }
+
+  /** Reports continue while PostgreSQL hangs, so they must say that their measurements are old. */
+  async timePing(ping: Promise<unknown>): Promise<void> {
+    this.#pingedAtMs = performance.now()
+    await ping.finally(() => (this.#pingedAtMs = undefined))
   }
 
   wrote(count: number): void {
@@ -119,9 +128,16 @@ export class StatusReporter {
 
   async report(isPublished = this.#status.state !== 'standby'): Promise<void> {
     if (this.#status.state === 'unknown') return
-    const status = { ...this.#status, reportedAtMs: Date.now() }
+    const status = { ...this.#status, ...this.#unresponsiveness(), reportedAtMs: Date.now() }
     if (isPublished) await this.#publish(status).catch(() => undefined)
     if (status.state === this.#status.state) this.#options.onStatus?.(status)
+  }
+
+  /** A sink measures its lag in the cluster, so that stays known. */
+  #unresponsiveness(): Partial<ConnectorStatus> {
+    const unresponsiveMs = Math.round(performance.now() - (this.#pingedAtMs ?? Infinity))
+    if (unresponsiveMs < unresponsiveMsMin) return {}
+    return { unresponsiveMs, ...(this.#status.kind === 'source' && { lag: null, lagMs: null }) }
   }
 
   async #publish(status: ConnectorStatus): Promise<void> {

@@ -26,6 +26,8 @@ export interface ConnectorStatus {
   readonly lag: number | null
   /** How long the oldest unprocessed input has been waiting while this instance ran, in ms. Null if unknown. */
   readonly lagMs: number | null
+  /** How long PostgreSQL has not responded to the instance, in ms. Set from 10 s on. The lag of a source is then unknown. */
+  readonly unresponsiveMs?: number
   /** Records that the instance has written since it started. */
   readonly recordCount: number
   /** Records that the sink instance has dead-lettered or skipped, or the rows that are now in `sluice.outbox_failed`. */
@@ -96,12 +98,14 @@ function statusOf(unknown: ConnectorStatus, stored: unknown): ConnectorStatus {
   if (state === undefined || reportedAtMs === null) return unknown
   const isOffline =
     state !== 'failed' && state !== 'stopped' && Date.now() - reportedAtMs > offlineAfterMs
+  const unresponsiveMs = isOffline ? null : integer('unresponsiveMs')
   return {
     ...unknown,
     ...(field('isOutbox') === true && { isOutbox: true }),
     state: isOffline ? 'offline' : state,
     lag: isOffline ? null : integer('lag'),
     lagMs: isOffline ? null : integer('lagMs'),
+    ...(unresponsiveMs !== null && { unresponsiveMs }),
     recordCount: integer('recordCount') ?? 0,
     rejectedCount: integer('rejectedCount') ?? 0,
     error: typeof error === 'string' ? error.slice(0, 2000) : null,
