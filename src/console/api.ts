@@ -20,6 +20,11 @@ export class ApiError extends Error {
     this.status = status
     this.code = code
   }
+
+  /** Whether the same request may succeed later. */
+  get isTransient(): boolean {
+    return this.status === 0 || this.status >= 429
+  }
 }
 
 export interface ApiRequest<E extends EndpointName> {
@@ -28,6 +33,8 @@ export interface ApiRequest<E extends EndpointName> {
   readonly input?: EndpointRequest<E>
   readonly dryRun?: boolean
   readonly signal?: AbortSignal
+  /** The longest wait for the response, or for the next event of a stream. Default: 30 s, or 5 min for a change. */
+  readonly timeoutMs?: number
   /** An `Authorization` header to use instead of the session token. */
   readonly authorization?: string
 }
@@ -36,8 +43,8 @@ export interface ApiRequest<E extends EndpointName> {
 export const node = signal<NodeView | undefined>(undefined)
 /** Why the node denies access. While it is set, the login page is shown. */
 export const accessError = signal<ApiError | undefined>(undefined)
-/** Set while the node does not respond, with the time of its last response. */
-export const nodeError = signal<{ readonly lastSeenAtMs: number } | undefined>(undefined)
+/** True while the node does not respond. */
+export const isNodeDown = signal(false)
 
 const tokenKey = `session ${location.pathname}`
 const accessErrorCodes = ['KEY_REQUIRED', 'TLS_REQUIRED', 'CERTIFICATE_REQUIRED']
@@ -49,17 +56,25 @@ export async function callApi<E extends EndpointName>(
   return (await callApiPartial(endpoint, request)).value
 }
 
-/** Like `callApi`, but also returns the IDs of the brokers whose data is missing from the response. */
+/** Like `callApi`, but also returns the age of the data, and the IDs of the brokers whose data is missing from it. */
 export async function callApiPartial<E extends EndpointName>(
   endpoint: E,
   request: ApiRequest<E>,
 ): Promise<{
   readonly value: EndpointResponse<E>
+  readonly ageMs: number
   readonly unresponsiveBrokers: readonly string[]
 }> {
-  const response = await send(endpoint, request)
-  const unresponsiveBrokers = response.headers.get('sluice-unresponsive-brokers')?.split(',') ?? []
-  return { value: (await response.json()) as EndpointResponse<E>, unresponsiveBrokers }
+  // A change may take long, and giving up on it leaves its outcome unknown.
+  const isChange = request.dryRun !== true && !/^GET |\/(search|session)$/.test(endpoint)
+  return withTimeout({ ...(isChange && { timeoutMs: 300_000 }), ...request }, async (timed) => {
+    const response = await send(endpoint, timed)
+    return {
+      value: (await response.json()) as EndpointResponse<E>,
+      ageMs: Number(response.headers.get('sluice-status-age-ms')),
+      unresponsiveBrokers: response.headers.get('sluice-unresponsive-brokers')?.split(',') ?? [],
+    }
+  })
 }
 
 /**
@@ -71,20 +86,22 @@ export async function streamEvents<E extends EndpointName>(
   request: ApiRequest<E>,
   onEvent: (event: string, json: unknown, id: string | undefined) => void,
 ): Promise<void> {
-  const reader = (await send(endpoint, request)).body
-    ?.pipeThrough(new TextDecoderStream())
-    .getReader()
-  let rest = ''
-  for (let read = await reader?.read(); read?.done === false; read = await reader?.read()) {
-    const blocks = (rest + read.value).split('\n\n')
-    rest = blocks.pop() ?? ''
-    for (const block of blocks) {
-      const [, event, id, data = ''] =
-        /^event: (\w+)\n(?:id: ([^\n]*)\n)?data: ([^]*)$/.exec(block) ?? []
-      if (event === 'error') throw errorOf(500, JSON.parse(data))
-      if (event !== undefined) onEvent(event, JSON.parse(data), id)
+  return withTimeout(request, async (timed, restartTimer) => {
+    const { body } = await send(endpoint, timed)
+    const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
+    let rest = ''
+    for (let read = await reader?.read(); read?.done === false; read = await reader?.read()) {
+      restartTimer()
+      const blocks = (rest + read.value).split('\n\n')
+      rest = blocks.pop() ?? ''
+      for (const block of blocks) {
+        const [, event, id, data = ''] =
+          /^event: (\w+)\n(?:id: ([^\n]*)\n)?data: ([^]*)$/.exec(block) ?? []
+        if (event === 'error') throw streamErrorOf(JSON.parse(data))
+        if (event !== undefined) onEvent(event, JSON.parse(data), id)
+      }
     }
-  }
+  })
 }
 
 /** Logs in with credentials or a one-time key, or resumes this browser's session. Rejects with `ApiError`. */
@@ -109,6 +126,28 @@ export function apiErrorOf(cause: unknown): ApiError {
         'NO_ANSWER',
         'The node is not responding. It may be down or unreachable. Open the console on another broker.',
       )
+}
+
+/** Aborts the request after its `timeoutMs`, because a node that hangs keeps its connections open. */
+async function withTimeout<E extends EndpointName, T>(
+  request: ApiRequest<E>,
+  work: (timed: ApiRequest<E>, restartTimer: () => void) => Promise<T>,
+): Promise<T> {
+  const { timeoutMs = 30_000 } = request
+  const timeout = new AbortController()
+  let timer: number | undefined
+  const restartTimer = (): void => {
+    clearTimeout(timer)
+    timer = setTimeout(() => {
+      const message = `The node did not respond within ${timeoutMs / 1000} s.`
+      timeout.abort(new ApiError(0, 'NO_ANSWER', message))
+    }, timeoutMs)
+  }
+  restartTimer()
+  const either = AbortSignal.any([timeout.signal, request.signal ?? timeout.signal])
+  return work({ ...request, signal: either }, restartTimer).finally(() => {
+    clearTimeout(timer)
+  })
 }
 
 async function send<E extends EndpointName>(
@@ -154,4 +193,10 @@ function errorOf(status: number, body: unknown): ApiError {
     error?.code ?? 'NOT_READY',
     error?.message ?? `The node returned status ${status}. It may still be starting.`,
   )
+}
+
+/** An error event has no status of its own. */
+function streamErrorOf(body: unknown): ApiError {
+  const { error } = body as { readonly error?: { readonly isRetriable: boolean } }
+  return errorOf(error?.isRetriable === true ? 503 : 400, body)
 }

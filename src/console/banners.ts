@@ -9,11 +9,13 @@ export interface Health {
   readonly findings: DoctorView['findings'] | undefined
   readonly brokers: readonly Pick<BrokerView, 'id' | 'state'>[]
   readonly groups: readonly Pick<GroupRow, 'group' | 'memberCount' | 'stuck'>[]
-  readonly node: Pick<NodeView, 'hasController' | 'unresponsiveBrokers'>
+  readonly node: Pick<NodeView, 'hasController' | 'unresponsiveBrokers' | 'unreachableBrokers'>
 }
 
 export interface Banner {
   readonly kind: 'outage' | 'finding' | 'stuck' | 'healthy' | 'note'
+  /** For `finding`, the name of its check. */
+  readonly check?: string
   /** For `stuck`, the diagnosis of the first group. */
   readonly message: string
   /** What follows from an outage, most urgent first, or the checks that a healthy cluster has passed. */
@@ -49,7 +51,7 @@ export function bannersOf(health: Health): readonly Banner[] {
     const [message = '', ...details] = failed.flatMap((one) =>
       one.check === name ? one.message : [],
     )
-    return { ...none, kind: 'finding', message, details, groups: take(name) }
+    return { ...none, kind: 'finding', check: name, message, details, groups: take(name) }
   })
   const problems = [
     ...(outage === undefined ? [] : [{ ...outage, groups: take('outage') }]),
@@ -80,7 +82,7 @@ function causeOf(
 
 function outageOf({ findings = [], brokers, node }: Health): Banner | undefined {
   const down = brokers.filter(({ state }) => state === 'fenced').map(({ id }) => id)
-  const unresponsive = node.unresponsiveBrokers.filter((id) => !down.includes(id))
+  const unresponsive = node.unreachableBrokers.filter((id) => !down.includes(id))
   const caused = findings.filter(({ isOutage }) => isOutage)
   const causes = [
     ...(node.hasController

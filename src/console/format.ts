@@ -24,11 +24,28 @@ export function rate(value: MaybeNumber): string {
   return typeof value === 'number' ? `${short(value)}/s` : '–'
 }
 
+function inLargestUnit(bytes: number): readonly [value: number, unit: string] {
+  const power = Math.min(5, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
+  return [bytes / 1024 ** power, ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'][power] ?? '']
+}
+
 export function size(bytes: MaybeNumber): string {
   if (typeof bytes !== 'number') return '–'
-  const power = Math.min(5, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
-  const value = bytes / 1024 ** power
-  return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'][power] ?? ''}`
+  const [value, unit] = inLargestUnit(bytes)
+  return `${value.toFixed(unit !== 'B' && value < 10 ? 1 : 0)} ${unit}`
+}
+
+/** A configured size, which says so if it is rounded. */
+export function sizeLimit(bytes: number): string {
+  const [value, unit] = inLargestUnit(bytes)
+  const shown = Number(value.toFixed(2))
+  return `${shown === value ? '' : 'about '}${shown} ${unit}`
+}
+
+/** The value of a quota, with its unit. */
+export function quota(key: string, value: number): string {
+  if (key.includes('byte')) return `${sizeLimit(value)}/s`
+  return `${count(value)}${key.endsWith('rate') ? '/s' : ' %'}`
 }
 
 const units = [
@@ -44,6 +61,7 @@ export function interval(ms: number): string {
   return `${count(ms / unitMs)} ${name}`
 }
 
+/** A measured duration, which is rounded. */
 export function duration(ms: number): string {
   const [unitMs, name] = units.find(([each]) => ms >= each * (each === 1000 ? 1 : 2)) ?? [1, 'ms']
   return `${count(Math.round(ms / unitMs))} ${name}`
@@ -106,15 +124,15 @@ export function positionOf(typed: string): string {
   return `${date}T${ofDay}${shift === '' ? 'Z' : shift}`
 }
 
-/** How long and how much a topic keeps, as `7 d`, `7 d or 1.0 GiB` or `unlimited`. */
+/** How long and how much a topic keeps, as `7 d`, `7 d or 1 GiB per partition` or `unlimited`. */
 export function retention(of: NonNullable<TopicRow['retention']>): string {
   // Both limits apply only with the delete policy.
   if (of.cleanupPolicy === 'compact') return 'latest per key'
   const isLimit = (value: number): boolean =>
     of.cleanupPolicy.includes('delete') && value >= 0 && value < Number.MAX_SAFE_INTEGER
   const limits = [
-    ...(isLimit(of.ms) ? [duration(of.ms)] : []),
-    ...(isLimit(of.bytes) ? [`${size(of.bytes)} per partition`] : []),
+    ...(isLimit(of.ms) ? [interval(of.ms)] : []),
+    ...(isLimit(of.bytes) ? [`${sizeLimit(of.bytes)} per partition`] : []),
   ]
   return limits.length === 0 ? 'unlimited' : limits.join(' or ')
 }

@@ -19,7 +19,7 @@ import { Transactions } from './pages/transactions.tsx'
 import { Why } from './pages/why.tsx'
 import { Choice, PageHeader } from './components/basics.tsx'
 import { Changes } from './components/change.tsx'
-import { NodeWarning } from './components/node-warning.tsx'
+import { StaleWarning } from './components/stale-warning.tsx'
 import { escapeControls } from './format.ts'
 import { route, link } from './route.ts'
 import { consoleFeatures } from '../features/console.tsx'
@@ -113,7 +113,7 @@ function Frame({ info }: { readonly info: NodeView }): VNode {
         {logo}
       </Menu>
       <main ref={main} tabIndex={-1}>
-        <NodeWarning isOverview={current === 'overview'} />
+        <StaleWarning isOverview={current === 'overview'} />
         {page?.render(name, tab) ?? <PageHeader title="Page not found" />}
       </main>
       <footer>

@@ -1,6 +1,6 @@
 /**
- * Every page of the console in Chromium, behind a reverse proxy under a path prefix, on a secured node with hostile text
- * in every name that allows it. The tests run in order, and the last one stops the node.
+ * Every page of the console in Chromium, behind a reverse proxy under a path prefix, on three secured nodes with hostile text
+ * in every name that allows it. The tests run in order, and the last one stops the console's node.
  */
 // @module-tag release
 import { cp, glob, mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -17,7 +17,7 @@ import { type BackupsView } from '../../src/features/tiered-storage/endpoints.ts
 import { until } from '../chaos/until.ts'
 import { hasBrowser, launchBrowser, waitForLogin } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
-import { openPage, walkPages } from '../processes/page-audit.ts'
+import { auditStaleness, openPage, walkPages } from '../processes/page-audit.ts'
 import { type ReverseProxy, startReverseProxy } from '../processes/reverse-proxy.ts'
 import {
   longFetchTimeout,
@@ -65,7 +65,7 @@ beforeAll(async () => {
     'remote.log.manager.task.interval.ms=200',
     'remote.log.upload.interval.ms=200',
   ]
-  running = own(await startTemporaryCluster({ nodeCount: 1, set }))
+  running = own(await startTemporaryCluster({ set }))
   const http = running.status.nodes[0]?.http ?? ''
   ;[api, viewer] = [new WebApi(http, `admin:${password}`), new WebApi(http, `viewer:${password}`)]
   proxy = own(await startReverseProxy(http, dir))
@@ -91,12 +91,16 @@ async function addData(): Promise<void> {
   const { admin } = client
   const tiered = { 'remote.storage.enable': 'true' }
   await admin.createTopic('orders', {
-    partitions: 2,
+    assignments: [
+      [1, 2, 3],
+      [1, 3, 2],
+    ],
     config: { ...tiered, 'retention.ms': '259200000' },
   })
   await admin.createTopic('hidden', { partitions: 1, config: tiered })
   await admin.createTopic(longTopic, { partitions: 1, config: { 'cleanup.policy': 'compact' } })
   await admin.createTopic('orders.dead', { partitions: 1 })
+  await waitForMetadata(client)
   const producer = client.producer()
   const record = { key: hostile, value: hostile, headers: { [hostile]: hostile } }
   await producer.sendMany('orders', [record, record])
@@ -239,6 +243,8 @@ describe.runIf(hasBrowser)('in the browser', () => {
   let browser: Browser
   let page: Page
   const scriptErrors: string[] = []
+  /** One page of each kind. */
+  let hashes: readonly string[] = []
 
   beforeAll(async () => {
     browser = own(await launchBrowser())
@@ -310,13 +316,14 @@ describe.runIf(hasBrowser)('in the browser', () => {
       'brokers/*/settings': /sasl\.jaas\.config.*\[hidden\]/,
       tables: /ordersrunningschema22/,
       'tables/*': /2 records could not be converted.*ENDPOINT 'http.*\/\w+\/iceberg'.*file:/s,
-      connectors: /Sink copy has failed.*copysinkfailed12/s,
+      connectors: /Sink copy has failed.*copysinkfailed12 offsets/s,
       mirrors: /mirroredcaught up/,
       storage:
         /Restore point\d+ \w+ ago.*Users cannot be restored.*:\d\d UTC\+05:30.*3 of \d.*omitted.*Tiered topics.*orders/,
       why: /UTC\+05:30/,
     }
     const visits = await walkPages(page, { first, expected, checksLooks: true })
+    hashes = visits.map(({ hash }) => hash)
     expect(
       visits.flatMap(({ kind, problems, alerts }) =>
         [...problems, ...alerts].map((one) => `${kind}: ${one}`),
@@ -329,6 +336,18 @@ describe.runIf(hasBrowser)('in the browser', () => {
         ({ text: shown }) => shown.includes(password) || shown.includes('Page not found'),
       ),
     ).toEqual([])
+  })
+
+  test('every kind of page warns of stale data when one of its requests fails, or all hang', async () => {
+    await using context = await browser.newContext({
+      storageState: await page.context().storageState(),
+    })
+    const timed = await context.newPage()
+    await timed.clock.install()
+    await timed.goto(proxy.base)
+    await waitForLogin(timed, 'admin')
+    expect(hashes.length).toBeGreaterThan(25)
+    for (const hash of hashes) expect.soft(await auditStaleness(timed, hash), hash).toEqual([])
   })
 
   test('by keyboard, the Delete button of one reason deletes only the dead-letter records with exactly that reason', async () => {

@@ -1,6 +1,6 @@
 /**
  * Every view that shows, searches or writes a record uses its schema, in each format and with non-ASCII text. The schema
- * pages are tested in Chromium. The tests run in order on one node with authentication and ACLs.
+ * pages are tested in Chromium. The tests run in order on three nodes with authentication and ACLs.
  */
 // @module-tag release
 import { readFileSync } from 'node:fs'
@@ -57,7 +57,6 @@ const pageErrors: string[] = []
 
 beforeAll(async () => {
   running = await startTemporaryCluster({
-    nodeCount: 1,
     set: [
       longFetchTimeout,
       `sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="${password}";`,

@@ -166,6 +166,16 @@ test('paged search returns each record once and in order, in both directions, ac
   ])
   expect(await numbers({ partition: 2, from: '1', until: '3' })).toEqual([5, 8])
   expect(await numbers({ where: 'value.n=5001', isolation: 'uncommitted' })).toEqual([5001])
+  for (const order of ['oldest', 'newest'] as const) {
+    const records = await readAll('mixed', {
+      where: 'value.padding=""',
+      isolation: 'uncommitted',
+      order,
+    })
+    const aborted = records.filter(({ isAborted }) => isAborted === true)
+    expect([records.length, aborted.length]).toEqual([1230, 300])
+    expect(aborted.filter(({ value }) => !/"n":5\d{3},/.test(value as string))).toEqual([])
+  }
 })
 
 test('a live tail returns all records after a cursor, or a sample and the number omitted', async () => {

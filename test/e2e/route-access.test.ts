@@ -125,6 +125,7 @@ const forEveryUser = [
   'GET /api/v1/tables',
   'GET /api/v1/jobs/counts',
   'GET /api/v1/connectors',
+  'GET /api/v1/dead-letters',
   'GET /schemas/types',
   ...['config', 'namespaces', 'namespaces/{namespace}', 'namespaces/{namespace}/tables'].map(
     (name) => `GET /iceberg/v1/${name}`,

@@ -222,10 +222,10 @@ test.runIf(hasBrowser)(
       .getByRole('link')
       .last()
       .click()
-    await page.getByRole('link', { name: 'Dead 2' }).click()
+    await page.getByRole('link', { name: 'Dead 2' }).waitFor()
     await page.getByRole('row', { name: /other/ }).waitFor()
     await page.getByLabel('Job ID or key').fill('bad')
-    await page.getByRole('button', { name: 'Filter by key' }).click()
+    await page.keyboard.press('Enter')
     await page.getByText('The filter covers').waitFor()
     isFixed = true
     await page.getByRole('button', { name: 'Retry job' }).click()

@@ -1,5 +1,5 @@
 /** Walks all pages of the console in a browser, and checks the rules that every page must obey. */
-import { type Page } from 'playwright-core'
+import { type Page, type Request } from 'playwright-core'
 import { expect } from 'vitest'
 
 /** Runs in the page. It returns one message for each broken rule. */
@@ -48,6 +48,7 @@ const looks = [
 export interface PageVisit {
   /** The route, with an asterisk in place of the name. */
   readonly kind: string
+  readonly hash: string
   readonly problems: readonly string[]
   readonly alerts: readonly string[]
   readonly text: string
@@ -82,13 +83,13 @@ export async function walkPages(page: Page, walk: Walk): Promise<readonly PageVi
       text: document.querySelector('main').textContent,
     })`)
     for (const link of links) if (!hashes.has(kindOf(link))) hashes.set(kindOf(link), link)
-    visits.push({ kind, problems, ...shown })
+    visits.push({ kind, hash, problems, ...shown })
   }
   return visits
 }
 
 /** With `SCREENSHOTS=DIRECTORY`, it also saves a picture of each look. */
-async function auditLooks(page: Page, kind: string): Promise<readonly string[]> {
+export async function auditLooks(page: Page, kind: string): Promise<readonly string[]> {
   const problems: string[] = []
   // Starting with the current look halves the number of resizes.
   const ordered = page.viewportSize()?.width === looks[0].width ? looks : looks.toReversed()
@@ -101,6 +102,63 @@ async function auditLooks(page: Page, kind: string): Promise<readonly string[]> 
       await page.screenshot({ path: `${directory}/${kind.replaceAll(/\W+/g, '-')}-${name}.png` })
   }
   return problems
+}
+
+/**
+ * Fails each request that a page polls, one at a time, and then lets all of them hang. Returns the faults at which the
+ * page did not warn of stale data. `page` needs Playwright's clock, which this advances.
+ */
+export async function auditStaleness(page: Page, hash: string): Promise<readonly string[]> {
+  const paths = await polledPathsOf(page, hash)
+  const problems = paths.length === 0 ? ['polls nothing'] : []
+  let failedPath: string | undefined
+  await page.route('**/api/v1/**', async (route) => {
+    const path = pathOf(route.request())
+    const error = { code: 'NOT_READY', message: `Injected into ${path}.` }
+    if (path === failedPath) await route.fulfill({ status: 503, json: { error } })
+    else if (failedPath !== undefined || path === 'node') await route.continue()
+  })
+  for (failedPath of paths)
+    if (!(await warnsOf(page, `Injected into ${failedPath}.`))) problems.push(`${failedPath} fails`)
+  failedPath = undefined
+  if (!(await warnsOf(page, /slow to respond|did not respond/))) problems.push('all requests hang')
+  await page.unrouteAll({ behavior: 'ignoreErrors' })
+  return problems
+}
+
+function pathOf(request: Request): string {
+  return new URL(request.url()).pathname.replace(/^.*\/api\/v1\//, '')
+}
+
+/** Omits the layout's own request, and that for a version of a schema, which never changes. */
+async function polledPathsOf(page: Page, hash: string): Promise<readonly string[]> {
+  await openPage(page, '#/nowhere')
+  const requests: Request[] = []
+  const add = (request: Request): number => requests.push(request)
+  page.on('request', add)
+  await openPage(page, hash)
+  page.off('request', add)
+  const paths = new Set<string>()
+  for (const request of requests) {
+    const isPolled = request.method() === 'GET' && !/\/node\?|[?&]version=/.test(request.url())
+    if (isPolled && (await request.response())?.ok() === true) paths.add(pathOf(request))
+  }
+  return [...paths]
+}
+
+async function warnsOf(page: Page, reason: string | RegExp): Promise<boolean> {
+  const warning = page
+    .locator('.stale', { hasText: /This page shows data from \d\d:/ })
+    .getByText(reason)
+  for (let timeout = 200; timeout < 10_000; timeout *= 2) {
+    await page.clock.fastForward(16_000)
+    const isShown = await warning.waitFor({ timeout }).then(
+      () => true,
+      () => false,
+    )
+    if (isShown) return (await page.getByText('The cluster is healthy').count()) === 0
+  }
+  return false
 }
 
 /** Navigates within the console, and waits until the page has loaded its data. */

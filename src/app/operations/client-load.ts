@@ -100,14 +100,15 @@ export interface Ranking {
   readonly limit: number
   /** Whether the traffic between brokers is listed too. */
   readonly internal?: boolean
+  readonly isOmitted?: (load: ClientLoad) => boolean
 }
 
 export function rankClients(
   { reports }: ClientReports,
-  { by, sort, limit, internal = false }: Ranking,
+  { by, sort, limit, internal = false, isOmitted }: Ranking,
 ): readonly ClientRow[] {
   const loads = [...reports.values()].flatMap(({ clients }) =>
-    clients.filter(({ isBroker }) => internal || !isBroker),
+    clients.filter((load) => (internal || !load.isBroker) && isOmitted?.(load) !== true),
   )
   const rows = LoadGroup.by(loads, keys[by]).map((group) => ({
     user: group.only('user'),

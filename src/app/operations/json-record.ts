@@ -47,6 +47,7 @@ const fields = [
   'value',
   'headers',
   'headerOrder',
+  'isAborted',
   ...['keySchemaId', 'keyMessage', 'valueSchemaId', 'valueMessage'],
   ...['keyRawDecimals', 'valueRawDecimals'],
 ]

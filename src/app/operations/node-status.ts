@@ -22,7 +22,9 @@ export function corruptRangeCount(scrub: ScrubDetail): number | undefined {
 export interface ReplicaStatus {
   readonly id: number
   readonly directoryId: string
-  readonly logEndOffset: number
+  /** Null until the replica has fetched from this leader. */
+  readonly logEndOffset: number | null
+  /** Only an upper limit while `logEndOffset` is null. */
   readonly lag: number
   readonly lagMs: number
   readonly lastFetchMs: number
@@ -39,7 +41,7 @@ export function replicaStatusOf(
   return {
     id: replica.nodeId,
     directoryId: replica.directoryId,
-    logEndOffset: replica.logEndOffset,
+    logEndOffset: replica.logEndOffset === 0 ? null : replica.logEndOffset,
     lag: Math.max(0, (leader?.logEndOffset ?? quorum.highWatermark) - replica.logEndOffset),
     lagMs: replica.lagMs,
     lastFetchMs: replica.lastFetchMs,

@@ -104,6 +104,8 @@ export class ClusterAccess {
   readonly shared: WebContext
   /** The value of `http.changes.enable`. */
   readonly allowsChanges: boolean
+  /** Set once the request has used the cluster status: how long ago that was polled. */
+  statusAgeMs: number | undefined
   readonly #caller: WebCaller
   readonly #signal: AbortSignal
   #client: Client | undefined

@@ -37,6 +37,7 @@ export interface ShareGroupHooks<Access> {
     group: { readonly groupId: string; readonly coordinator: NodeId },
     timeoutMs: number,
   ) => Promise<Outcome<readonly FetchedOffset[]>>
+  readonly isPaused: (configs: Readonly<Record<string, string>>) => boolean
   /** Counts the scheduled records of all topics. */
   readonly readBacklogs: (access: Access, timeoutMs: number) => Promise<ClusterStatus['backlogOf']>
 }

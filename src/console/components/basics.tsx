@@ -2,10 +2,10 @@
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { nodeError } from '../api.ts'
+import { isNodeDown } from '../api.ts'
 import { updateQuery, link, route } from '../route.ts'
 import type { QueryResult } from '../use-query.ts'
-import { clock, escapeControls } from '../format.ts'
+import { escapeControls } from '../format.ts'
 
 export type Tone = 'good' | 'warn' | 'bad' | 'plain'
 
@@ -83,8 +83,8 @@ export function Tabs(props: {
 }
 
 /**
- * Renders a query's value once it has loaded, with a note if the latest request failed. If the node itself is down, the
- * layout says so once for the whole page.
+ * Renders a query's value once it has loaded, or else its error. The layout reports stale values, and a node that is
+ * down, once for the whole page.
  */
 export function Loaded<T>({
   result,
@@ -93,19 +93,14 @@ export function Loaded<T>({
   readonly result: QueryResult<T>
   readonly children: (value: T) => ComponentChildren
 }): VNode {
-  const { value, error, atMs } = result
+  const { value, error } = result
+  if (value !== undefined) return <>{children(value)}</>
+  if (isNodeDown.value) return <p class="empty">Unknown until the node responds.</p>
+  if (error === undefined) return <p class="empty loading">Loading…</p>
   return (
-    <>
-      {error !== undefined && !(error.code === 'NO_ANSWER' && nodeError.value !== undefined) && (
-        <Note tone={error.status === 403 || error.status === 409 ? 'plain' : 'bad'}>
-          <Message text={error.message} />
-          {atMs !== undefined && ` Showing data from ${clock(atMs)}.`}
-        </Note>
-      )}
-      {value !== undefined
-        ? children(value)
-        : error === undefined && <p class="empty loading">Loading…</p>}
-    </>
+    <Note tone={error.status === 403 || error.status === 409 ? 'plain' : 'bad'}>
+      <Message text={error.message} />
+    </Note>
   )
 }
 
@@ -217,6 +212,18 @@ export function FilterInput({ label }: { readonly label: string }): VNode {
       }}
     />
   )
+}
+
+/** The props of a text field that starts with a value from the route, and follows it without losing the focus. */
+export function useDraft(applied: string): {
+  readonly value: string
+  readonly onInput: (event: { readonly currentTarget: { readonly value: string } }) => void
+} {
+  const draft = useSignal(applied)
+  useEffect(() => {
+    draft.value = applied
+  }, [applied])
+  return { value: draft.value, onInput: ({ currentTarget }) => (draft.value = currentTarget.value) }
 }
 
 /** Whether any of the names contains the filter text. */

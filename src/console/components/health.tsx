@@ -16,6 +16,13 @@ const tones = {
   note: 'plain',
 } as const
 
+/** The page with the next step, by the name of a check. */
+const nextSteps: Readonly<Record<string, readonly [page: string, label: string]>> = {
+  clients: ['clients', 'View or limit clients'],
+  replication: ['brokers', 'View repairs'],
+  transactions: ['transactions', 'View open transactions'],
+}
+
 export function Banners(health: Health): VNode {
   const all = bannersOf(health)
   const hidden = all.filter(({ kind }) => kind === 'stuck').slice(shownCountMax)
@@ -48,7 +55,8 @@ export function Banners(health: Health): VNode {
 
 /** Only the most urgent detail is shown without a click, so that a phone's first screen has more than banners. */
 function ClusterNote({ banner }: { readonly banner: Banner }): VNode {
-  const { kind, message, details, groups, brokerIds } = banner
+  const { kind, check = '', message, details, groups, brokerIds } = banner
+  const next = nextSteps[check]
   const [first] = kind === 'outage' || kind === 'finding' ? details : []
   const folded = first === undefined ? details : details.slice(1)
   return (
@@ -56,6 +64,12 @@ function ClusterNote({ banner }: { readonly banner: Banner }): VNode {
       <span class={kind === 'finding' || kind === 'note' ? undefined : 'headline'}>
         <Message text={message} />
       </span>
+      {next !== undefined && (
+        <>
+          {' '}
+          <a href={link([next[0]])}>{next[1]}</a>
+        </>
+      )}
       {brokerIds.slice(0, shownCountMax).map((id) => (
         <>
           {' '}

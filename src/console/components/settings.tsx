@@ -1,7 +1,7 @@
 /** The configuration of a topic or broker, in sections. Each section is in alphabetical order. */
 import type { ComponentChildren, VNode } from 'preact'
 import type { SettingView } from '../../protocol/http/core/views.ts'
-import { duration, escapeControls, size } from '../format.ts'
+import { escapeControls, interval, sizeLimit } from '../format.ts'
 import type { QueryResult } from '../use-query.ts'
 import { Badge, FilterInput, Loaded, matchesFilter, Section } from './basics.tsx'
 import { type Column, Table } from './table.tsx'
@@ -89,5 +89,5 @@ const columns: readonly Column<SettingView>[] = [
 /** A readable form of a duration or size setting: 604800000 for `retention.ms` is `7 d`. */
 function inUnits(key: string, value: number): string {
   if (!(value >= 1000 && value < Number.MAX_SAFE_INTEGER)) return ''
-  return key.endsWith('.ms') ? duration(value) : key.endsWith('.bytes') ? size(value) : ''
+  return key.endsWith('.ms') ? interval(value) : key.endsWith('.bytes') ? sizeLimit(value) : ''
 }

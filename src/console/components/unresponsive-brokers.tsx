@@ -7,14 +7,13 @@ function unresponsiveBrokers(): readonly number[] {
   return node.value?.unresponsiveBrokers ?? []
 }
 
-/** Names the unresponsive brokers. Renders nothing if there are none. */
+/** Names the brokers whose groups are missing. Renders nothing if there are none. */
 export function UnresponsiveBrokers(): VNode | null {
   const ids = unresponsiveBrokers()
   if (ids.length === 0) return null
   return (
     <Note tone="warn">
-      {ids.length === 1 ? `Broker ${ids.join()} is` : `Brokers ${ids.join(' and ')} are`} not
-      responding, so groups may be missing or stale.
+      The groups of broker {ids.join(' and ')} are unavailable, so some may be missing or stale.
     </Note>
   )
 }

@@ -5,7 +5,7 @@ import { Badge, PageHeader, Loaded, Section } from '../components/basics.tsx'
 import { ChangeButton } from '../components/change.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { useQuery } from '../use-query.ts'
-import { count, size, escapeControls } from '../format.ts'
+import { escapeControls, quota } from '../format.ts'
 
 type Acl = EndpointRequest<'POST /acls'>
 
@@ -228,10 +228,7 @@ function Quotas(): VNode {
               {
                 head: 'Value',
                 is: 'number',
-                cell: ({ key, value }) =>
-                  key.includes('byte')
-                    ? `${size(value)}/s`
-                    : `${count(value)}${key.endsWith('rate') ? '/s' : ' %'}`,
+                cell: ({ key, value }) => quota(key, value),
               },
               {
                 head: '',

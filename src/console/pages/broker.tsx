@@ -14,6 +14,7 @@ import {
   Toggle,
   Tiles,
 } from '../components/basics.tsx'
+import { Repairs } from '../components/repairs.tsx'
 import { SettingTables } from '../components/settings.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { link, route } from '../route.ts'
@@ -87,6 +88,7 @@ function Storage({ broker, directories, partitions }: BrokerDetailView): VNode {
   return (
     <>
       <Tiles tiles={tiles} />
+      <Repairs broker={broker.id} />
       <Section title="Log directories">
         {directories === null ? (
           <Note tone="warn">

@@ -1,7 +1,9 @@
 /** The Brokers page: all brokers, with their state, partition counts and disks. */
 import type { VNode } from 'preact'
 import type { BrokerView } from '../../protocol/http/core/views.ts'
+import { node } from '../api.ts'
 import { Badge, PageHeader, Loaded, Meter } from '../components/basics.tsx'
+import { Repairs } from '../components/repairs.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { link } from '../route.ts'
 import { useQuery } from '../use-query.ts'
@@ -10,7 +12,7 @@ import { count, counted, escapeControls, size, sum } from '../format.ts'
 export function Brokers(): VNode {
   const result = useQuery('GET /brokers')
   const all = result.value
-  const upCount = all?.filter(({ state }) => state !== 'fenced').length
+  const upCount = all?.filter(isUp).length
   return (
     <>
       <PageHeader
@@ -18,8 +20,14 @@ export function Brokers(): VNode {
         details={all && [`${count(upCount)} of ${counted(all.length, 'broker')} up`]}
       />
       <Loaded result={result}>{(rows) => <BrokerTable rows={rows} />}</Loaded>
+      <Repairs />
     </>
   )
+}
+
+/** Without a controller, a broker that has stopped is never fenced. */
+export function isUp({ id, state }: BrokerView): boolean {
+  return state !== 'fenced' && node.value?.unreachableBrokers.includes(id) !== true
 }
 
 export function BrokerTable({ rows }: { readonly rows: readonly BrokerView[] }): VNode {
@@ -41,12 +49,15 @@ export function BrokerLink({ id }: { readonly id: number }): VNode {
   )
 }
 
-export function BrokerState({ state, isController }: BrokerView): VNode {
+export function BrokerState(broker: BrokerView): VNode {
+  const { state, isController } = broker
   return (
     <>
-      <Badge tone={state === 'running' ? 'good' : state === 'fenced' ? 'bad' : 'warn'}>
-        {state === 'fenced' ? 'down' : state}
-      </Badge>
+      {isUp(broker) ? (
+        <Badge tone={state === 'running' ? 'good' : 'warn'}>{state}</Badge>
+      ) : (
+        <Badge tone="bad">{state === 'fenced' ? 'down' : 'not responding'}</Badge>
+      )}
       {isController && <Badge tone="plain">controller</Badge>}
     </>
   )

@@ -1,14 +1,10 @@
 /** The Clients page: the clients that cause the most load, as in `sluice top`. */
-import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
-import type {
-  ClientGrouping,
-  ClientMeasure,
-  ClientRow,
-} from '../../protocol/http/core/client-views.ts'
-import { Choice, Loaded, Message, Note, PageHeader } from '../components/basics.tsx'
+import type { ClientMeasure, ClientRow } from '../../protocol/http/core/client-views.ts'
+import { Badge, Choice, Loaded, Message, Note, PageHeader, Toggle } from '../components/basics.tsx'
 import { type Column, Table } from '../components/table.tsx'
-import { count, escapeControls, rate, size } from '../format.ts'
+import { count, escapeControls, quota, rate, size } from '../format.ts'
+import { route, updateQuery } from '../route.ts'
 import { useQuery } from '../use-query.ts'
 
 const groupings = { client: 'Client', user: 'User', 'client-id': 'Client ID', address: 'Address' }
@@ -27,13 +23,19 @@ const measures: Readonly<Record<ClientMeasure, Column<ClientRow>>> = {
 }
 
 export function Clients(): VNode {
-  const by = useSignal<ClientGrouping>('client')
-  const sort = useSignal<ClientMeasure>('requests')
-  const result = useQuery('GET /clients', { input: { by: by.value, sort: sort.value } }, 3000)
+  const { query } = route.value
+  const by = keyOf(groupings, query['by']) ?? 'client'
+  const sort = keyOf(measures, query['sort']) ?? 'requests'
+  const omitsOwn = query['own'] !== 'on'
+  const result = useQuery('GET /clients', { input: { by, sort, omitsOwn } }, 3000)
   const { overloads = [], missingBrokers = [] } = result.value ?? {}
+  const details = [
+    'Averages over the last 30 seconds',
+    ...(omitsOwn ? ['without HTTP requests from your user and address'] : []),
+  ]
   return (
     <>
-      <PageHeader title="Clients" details={['Averages over the last 30 seconds']} />
+      <PageHeader title="Clients" details={details} />
       {missingBrokers.length > 0 && (
         <Note tone="warn">
           No report from broker {missingBrokers.join(' and ')}, so clients may be missing.
@@ -48,28 +50,29 @@ export function Clients(): VNode {
         <Choice
           label="Group by"
           options={groupings}
-          value={by.value}
+          value={by}
           choose={(value) => {
-            by.value = value
+            updateQuery({ by: value })
           }}
         />
         <select
           aria-label="Rank by"
-          value={sort.value}
+          value={sort}
           onChange={({ currentTarget }) => {
-            sort.value = currentTarget.value as ClientMeasure
+            updateQuery({ sort: currentTarget.value })
           }}
         >
           {Object.entries(measures).map(([key, { head }]) => (
             <option value={key}>Rank by: {head}</option>
           ))}
         </select>
+        <Toggle name="own" label="Own requests" />
       </div>
       <Loaded result={result}>
         {({ clients }) => (
           <Table
             label="Clients"
-            columns={columnsOf(sort.value)}
+            columns={columnsOf(sort)}
             rows={clients}
             empty="No clients were reported."
           />
@@ -79,10 +82,26 @@ export function Clients(): VNode {
   )
 }
 
+function keyOf<K extends string>(table: Readonly<Record<K, unknown>>, text = ''): K | undefined {
+  return (Object.keys(table) as K[]).find((key) => key === text)
+}
+
 /** A narrow screen shows only the measure that ranks the rows. */
 function columnsOf(sort: ClientMeasure): readonly Column<ClientRow>[] {
   return [
-    { head: 'Client ID', cell: ({ clientId }) => nameOf(clientId) },
+    {
+      head: 'Client ID',
+      cell: ({ clientId, quotas = {} }) => (
+        <>
+          {nameOf(clientId)}
+          {Object.entries(quotas).map(([key, value]) => (
+            <div class="quota">
+              <Badge tone="warn">{`${key} ${quota(key, value)}`}</Badge>
+            </div>
+          ))}
+        </>
+      ),
+    },
     { head: 'User', cell: ({ user }) => nameOf(user) },
     { head: 'Address', cell: ({ address }) => nameOf(address) },
     ...Object.entries(measures).map(([key, column]): Column<ClientRow> => ({

@@ -107,7 +107,12 @@ const columns: readonly Column<GroupRow>[] = [
   },
 ]
 
-export function State({ state, stuck }: Pick<GroupRow, 'state' | 'stuck'>): VNode {
+export function State({
+  state,
+  isPaused,
+  stuck,
+}: Pick<GroupRow, 'state' | 'isPaused' | 'stuck'>): VNode {
+  if (isPaused === true) return <Badge tone="warn">paused</Badge>
   if (state === 'Empty' || stuck?.cause === 'no-members')
     return <Badge tone="plain">inactive</Badge>
   if (stuck !== null) return <Badge tone="bad">stuck</Badge>

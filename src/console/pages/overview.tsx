@@ -7,9 +7,9 @@ import { History } from '../components/charts.tsx'
 import { Banners } from '../components/health.tsx'
 import { areGroupsComplete } from '../components/unresponsive-brokers.tsx'
 import { link } from '../route.ts'
-import { useQuery } from '../use-query.ts'
+import { staleQueries, useQuery } from '../use-query.ts'
 import { count, lagText, short, size, sum, sumIfKnown, sumLags } from '../format.ts'
-import { BrokerTable } from './brokers.tsx'
+import { BrokerTable, isUp } from './brokers.tsx'
 import { GroupTable } from './groups.tsx'
 
 const shownCountMax = 5
@@ -19,14 +19,19 @@ export function Overview(): VNode {
   const brokers = useQuery('GET /brokers')
   const groups = useQuery('GET /groups').value
   const topics = useQuery('GET /topics', {}, 5000).value
-  const { hasController = true, unresponsiveBrokers = [], clusterId } = node.value ?? {}
+  const {
+    hasController = true,
+    unresponsiveBrokers = [],
+    unreachableBrokers = [],
+    clusterId,
+  } = node.value ?? {}
   const isDenied = doctor.error?.status === 403
   const behind = (groups ?? [])
     .filter(({ lag, isLagKnown, stuck }) => lag > 0 || !isLagKnown || stuck !== null)
     .toSorted((one, other) => other.lag - one.lag)
     .toSorted((one, other) => Math.sign(other.memberCount) - Math.sign(one.memberCount))
   // The last findings stay while a request fails, but a cluster is called healthy only on current evidence.
-  const isCurrent = groups !== undefined && doctor.error === undefined
+  const isCurrent = groups !== undefined && staleQueries.value.length === 0
   const cluster = (
     <>
       Cluster <span class="mono">{clusterId}</span>
@@ -40,7 +45,7 @@ export function Overview(): VNode {
           findings={doctor.value?.findings.filter(({ ok }) => !ok || isCurrent)}
           brokers={brokers.value ?? []}
           groups={behind}
-          node={{ hasController, unresponsiveBrokers }}
+          node={{ hasController, unresponsiveBrokers, unreachableBrokers }}
         />
         {isDenied ? (
           <Note tone="plain">
@@ -71,7 +76,7 @@ function KeyFigures(props: {
   readonly groups: readonly GroupRow[] | undefined
 }): VNode {
   const { brokers, topics, groups } = props
-  const downCount = brokers?.filter(({ state }) => state === 'fenced').length ?? 0
+  const downCount = brokers?.filter((broker) => !isUp(broker)).length ?? 0
   const offlineCount = sum(topics?.map(({ leaderlessCount }) => leaderlessCount) ?? [])
   const outOfSyncCount = sum(topics?.map(({ outOfSyncCount: each }) => each) ?? [])
   const replication =
@@ -96,7 +101,9 @@ function KeyFigures(props: {
           label: 'Brokers',
           href: link(['brokers']),
           value: brokers ? `${brokers.length - downCount} of ${brokers.length}` : '–',
-          ...(downCount > 0 ? { detail: `${downCount} down`, tone: 'bad' } : { detail: 'up' }),
+          ...(downCount > 0
+            ? { detail: `${downCount} unavailable`, tone: 'bad' }
+            : { detail: brokers && 'up' }),
         },
         {
           label: 'Topics',
@@ -115,7 +122,7 @@ function KeyFigures(props: {
         {
           label: 'Groups',
           href: link(['groups']),
-          value: count(groups?.length),
+          value: `${areGroupsComplete() ? '' : '≥ '}${count(groups?.length)}`,
           detail: active && `${count(active.length)} active`,
         },
         {

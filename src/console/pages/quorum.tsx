@@ -4,7 +4,7 @@ import type { VNode } from 'preact'
 import type { QuorumView } from '../../protocol/http/core/views.ts'
 import { node } from '../api.ts'
 import { Badge, PageHeader, Loaded, Note, Section } from '../components/basics.tsx'
-import { Table } from '../components/table.tsx'
+import { type Column, Table } from '../components/table.tsx'
 import { useQuery } from '../use-query.ts'
 import { count, counted, duration, escapeControls, offset } from '../format.ts'
 import { Timeline } from './why.tsx'
@@ -71,7 +71,9 @@ function Replicas({
         <b>Node {leaderId} is the leader.</b> Only the leader reports voter lag.
       </Note>
     )
-  const upCount = voters.filter(({ lagMs }) => lagMs < lagMsMax).length
+  const upCount = voters.filter(
+    ({ lagMs, logEndOffset }) => logEndOffset !== null && lagMs < lagMsMax,
+  ).length
   const spareCount = upCount - Math.floor(voters.length / 2) - 1
   const rows = [
     ...voters.map((one) => ({ ...one, role: one.id === leaderId ? 'leader' : 'voter' })),
@@ -84,48 +86,54 @@ function Replicas({
         date: {spareCount > 0 ? `${spareCount} may fail.` : 'one more failure stops the quorum.'}
       </Note>
       <Section title="Metadata log replicas">
-        <Table
-          label="Replicas"
-          rows={rows}
-          empty=""
-          columns={[
-            { head: 'Node', cell: ({ id }) => `Node ${id}` },
-            {
-              head: 'Role',
-              cell: ({ role, lagMs }) => (
-                <>
-                  <Badge tone={role === 'leader' ? 'good' : 'plain'}>{role}</Badge>
-                  {lagMs >= lagMsMax && <Badge tone="bad">lagging for {duration(lagMs)}</Badge>}
-                </>
-              ),
-            },
-            {
-              head: 'Log end offset',
-              is: 'number',
-              cell: ({ logEndOffset }) => offset(logEndOffset),
-            },
-            { head: 'Lag', is: 'number', cell: ({ lag }) => counted(lag, 'record') },
-            {
-              head: 'Last fetch',
-              is: 'number extra',
-              cell: ({ role, lastFetchMs }) =>
-                role === 'leader' ? '–' : `${duration(lastFetchMs)} ago`,
-            },
-            {
-              head: 'Directory ID',
-              is: 'extra',
-              cell: ({ directoryId }) => <span class="mono dim">{directoryId}</span>,
-            },
-          ]}
-        />
+        <Table label="Replicas" rows={rows} empty="" columns={replicaColumns} />
       </Section>
     </>
   )
 }
 
+const replicaColumns: readonly Column<QuorumView['voters'][number] & { readonly role: string }>[] =
+  [
+    { head: 'Node', cell: ({ id }) => `Node ${id}` },
+    {
+      head: 'Role',
+      cell: ({ role, lagMs }) => (
+        <>
+          <Badge tone={role === 'leader' ? 'good' : 'plain'}>{role}</Badge>
+          {lagMs >= lagMsMax && <Badge tone="bad">lagging for {duration(lagMs)}</Badge>}
+        </>
+      ),
+    },
+    {
+      head: 'Log end offset',
+      is: 'number',
+      cell: ({ logEndOffset }) => logEndOffset ?? 'unknown',
+    },
+    {
+      head: 'Lag',
+      is: 'number',
+      cell: ({ lag, logEndOffset }) => (logEndOffset === null ? 'unknown' : counted(lag, 'record')),
+    },
+    {
+      head: 'Last fetch',
+      is: 'number extra',
+      cell: ({ role, logEndOffset, lastFetchMs }) =>
+        role === 'leader'
+          ? '–'
+          : logEndOffset === null
+            ? 'not from this leader'
+            : `${duration(lastFetchMs)} ago`,
+    },
+    {
+      head: 'Directory ID',
+      is: 'extra',
+      cell: ({ directoryId }) => <span class="mono dim">{directoryId}</span>,
+    },
+  ]
+
 /** One node of the metadata tree. Its children are fetched when they are expanded. */
 function Branch({ path }: { readonly path: string }): VNode {
-  const result = useQuery('GET /metadata', { input: { path } }, 0)
+  const result = useQuery('GET /metadata', { input: { path } }, 10_000)
   const shownCount = useSignal(childCountMax)
   return (
     <Loaded result={result}>

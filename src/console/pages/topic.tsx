@@ -6,6 +6,7 @@ import { node } from '../api.ts'
 import { Badge, PageHeader, Loaded, Section, Tabs } from '../components/basics.tsx'
 import { ChangeButton, numberField } from '../components/change.tsx'
 import { History } from '../components/charts.tsx'
+import { Repairs } from '../components/repairs.tsx'
 import { SettingTables } from '../components/settings.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { link } from '../route.ts'
@@ -48,6 +49,7 @@ export function Topic({
   const tab = shown.find((each) => each.name === requestedTab) ?? shown[0]
   const labels = shown.map((each) => [each.name, each.label] as const)
   const details = topic && [
+    ...(topic.isProtected === true ? [<Badge tone="plain">protected from deletion</Badge>] : []),
     ...(topic.owner === null ? [] : [topic.owner]),
     counted(topic.partitions.length, 'partition'),
     `replication factor ${topic.replicationFactor}`,
@@ -57,7 +59,7 @@ export function Topic({
           `cleanup policy ${topic.retention.cleanupPolicy === '' ? 'none' : topic.retention.cleanupPolicy}`,
           `retention ${retention(topic.retention)}${topic.retention.isTiered ? ', tiered' : ''}`,
         ]),
-    ...(topic.recordCount === null ? [] : [counted(topic.recordCount, 'record')]),
+    topic.recordCount === null ? 'record count unknown' : counted(topic.recordCount, 'record'),
     ...(topic.bytes === null ? [] : [size(topic.bytes)]),
     ...(topic.rate === null ? [] : [`${rate(topic.rate)} written`]),
     <>
@@ -149,6 +151,7 @@ function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView
   )
   return (
     <>
+      <Repairs topic={name} />
       <Section title="Partitions" aside={aside}>
         <Table label="Partitions" rows={partitions} columns={partitionColumns(name)} empty="" />
       </Section>

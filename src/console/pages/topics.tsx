@@ -80,9 +80,10 @@ const columns: readonly Column<TopicRow>[] = [
   {
     head: 'Topic',
     by: ({ name }) => name,
-    cell: ({ name, leaderlessCount, outOfSyncCount }) => (
+    cell: ({ name, isProtected, leaderlessCount, outOfSyncCount }) => (
       <>
         <ResourceLink to="topics" name={name} />{' '}
+        {isProtected === true && <Badge tone="plain">protected</Badge>}
         {leaderlessCount > 0 ? (
           <Badge tone="bad">{leaderlessCount} offline</Badge>
         ) : (

@@ -13,7 +13,7 @@ import { ChangeButton } from '../components/change.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { link } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, counted, duration, escapeControls } from '../format.ts'
+import { count, counted, duration, escapeControls, interval } from '../format.ts'
 
 export function Transactions(): VNode {
   const result = useQuery('GET /transactions')
@@ -28,8 +28,8 @@ export function Transactions(): VNode {
       <PageHeader title="Transactions" details={details} />
       {unresponsiveBrokers.length > 0 && (
         <Note tone="warn">
-          No response from broker {unresponsiveBrokers.join(' and ')}, so transactions may be
-          missing.
+          The transactions of broker {unresponsiveBrokers.join(' and ')} are unavailable, so some
+          may be missing.
         </Note>
       )}
       {longCount > 0 && (
@@ -92,7 +92,7 @@ const columns: readonly Column<TransactionView>[] = [
   {
     head: 'Timeout',
     is: 'number extra',
-    cell: ({ timeoutMs }) => (timeoutMs === null ? '–' : duration(timeoutMs)),
+    cell: ({ timeoutMs }) => (timeoutMs === null ? '–' : interval(timeoutMs)),
   },
   {
     head: 'Producer',

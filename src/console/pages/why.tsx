@@ -10,6 +10,7 @@ import {
   Loaded,
   Note,
   Message,
+  useDraft,
 } from '../components/basics.tsx'
 import { link, route } from '../route.ts'
 import { useQuery } from '../use-query.ts'
@@ -17,9 +18,16 @@ import { escapeControls, localTime, zone } from '../format.ts'
 
 type Subject = EndpointRequest<'GET /why'>
 
-/** Events that match are highlighted as problems. */
+/** Events that match are highlighted as problems. These are whole phrases, because an event also contains names. */
 const problemPattern =
-  /\b(fenced|dead|died|crash|silent|out of sync|no leader|nobody leads|removed|aborted|lost|unclean)/i
+  / was (fenced:|demoted \(|aborted$)|(: no leader| is out of sync| may be lost)$/
+
+const subjectTypes = {
+  topic: 'Topic',
+  group: 'Group',
+  broker: 'Broker',
+  transaction: 'Transactional ID',
+}
 
 export function Why(): VNode {
   const { type, name = '' } = route.value.query
@@ -33,12 +41,42 @@ export function Why(): VNode {
         ]
   return (
     <>
-      <PageHeader title="Events" details={details} />
+      <PageHeader title="Events" details={details}>
+        <SubjectForm key={type} {...subject} />
+      </PageHeader>
       <div class="toolbar">
         <FilterInput label="Find an event" />
       </div>
       <Timeline of={subject} />
     </>
+  )
+}
+
+/** The timeline of the cluster covers only some topics and groups. */
+function SubjectForm({ type = 'topic', name = '' }: Subject): VNode {
+  const chosen = useSignal<string>(type in subjectTypes ? type : 'topic')
+  const typed = useDraft(name)
+  const show = (event: Event): void => {
+    event.preventDefault()
+    location.hash = link(
+      ['why'],
+      typed.value === '' ? {} : { type: chosen.value, name: typed.value },
+    )
+  }
+  return (
+    <form class="actions" onSubmit={show}>
+      <select
+        aria-label="Type of resource"
+        value={chosen.value}
+        onChange={({ currentTarget }) => (chosen.value = currentTarget.value)}
+      >
+        {Object.entries(subjectTypes).map(([value, label]) => (
+          <option value={value}>{label}</option>
+        ))}
+      </select>
+      <input aria-label="Name of resource" placeholder="Name or ID" spellcheck={false} {...typed} />
+      <button type="submit">Show events</button>
+    </form>
   )
 }
 
@@ -54,6 +92,11 @@ export function Timeline({ of }: { readonly of: Subject }): VNode {
         const runs = runsOf(found).toReversed()
         return (
           <>
+            {leftOut.map((text) => (
+              <Note tone="plain">
+                <Message text={text} />
+              </Note>
+            ))}
             {found.length === 0 && (
               <p class="empty">
                 {events.length > 0 ? 'No matching events.' : 'No events in the retained history.'}
@@ -76,11 +119,6 @@ export function Timeline({ of }: { readonly of: Subject }): VNode {
                 </button>
               </p>
             )}
-            {leftOut.map((text) => (
-              <Note tone="plain">
-                <Message text={text} />
-              </Note>
-            ))}
           </>
         )
       }}

@@ -27,6 +27,9 @@ const headerCountMax = 200
 export function RecordDetail({ record }: { readonly record: RecordView }): VNode {
   return (
     <RecordContent record={record}>
+      {record.isAborted === true && (
+        <Note tone="warn">Its transaction was aborted, so read_committed consumers skip it.</Note>
+      )}
       <div class="actions">
         <Copy label="Copy record" text={lineOf(record)} />
         <Copy label="Copy link" text={new URL(recordLink(record), location.href).href} />

@@ -107,6 +107,7 @@ function Row(props: {
         <td class="place number">{partition}</td>
         <td class="offset number">{offset}</td>
         <td class="key mono">
+          {record.isAborted === true && <Badge tone="bad">aborted</Badge>}
           <FieldPreview field={record.readableKey?.json ?? record.key} />
         </td>
         {fields === undefined || fields.size === 0 ? (

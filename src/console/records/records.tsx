@@ -1,9 +1,9 @@
 /** The Records tab of a topic: browsing, searching and live tailing. All query parameters are kept in the URL. */
 import type { VNode } from 'preact'
 import type { RecordView, TopicView } from '../../protocol/http/core/views.ts'
-import { Meter, Note, Message, Toggle } from '../components/basics.tsx'
+import { Meter, Note, Message, Toggle, useDraft } from '../components/basics.tsx'
 import { updateQuery, route, type Route } from '../route.ts'
-import { count, counted, escapeControls, plainOffset, zone } from '../format.ts'
+import { clock, count, counted, escapeControls, plainOffset, zone } from '../format.ts'
 import { RecordTable } from './record-table.tsx'
 import { csvOf, lineOf, rawLineOf } from './record-text.ts'
 import { type SearchInput, liveCountMax, type Records, useRecords } from './use-records.ts'
@@ -19,7 +19,7 @@ export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
   const { query } = route.value
   const isLive = query['live'] === 'on'
   const input = searchInputOf(query)
-  const records = useRecords(topic.name, input, isLive)
+  const records = useRecords(topic, input, isLive)
   const { reading } = records
   const [problem] = reading.problems
   const isOpen = topic.partitions.some(
@@ -29,7 +29,7 @@ export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
     input.partition === record.partition && input.from === String(record.offset)
   return (
     <>
-      <Toolbar partitionCount={topic.partitions.length} />
+      <Toolbar partitionCount={topic.partitions.length} reload={records.reload} />
       {reading.error !== undefined && (
         <Note tone="bad">
           <Message text={reading.error} />
@@ -98,6 +98,7 @@ function emptyText(
   if (of.isLive) return 'Waiting for new records…'
   if (reading.isRunning) return 'Reading…'
   if (reading.cursor !== null) return 'No matches yet.'
+  if (reading.problems.length > 0) return 'No records in the partitions that could be read.'
   if (of.topic.recordCount === 0)
     return `No records yet. Write one with “Produce”, or: echo hello | sluice produce ${of.topic.name}`
   return of.input.where === undefined
@@ -105,34 +106,28 @@ function emptyText(
     : 'No records match the search.'
 }
 
-function TimeInput({ at }: { readonly at: string }): VNode {
-  return (
-    <>
-      <input name="at" type="datetime-local" step={1} defaultValue={at} aria-label="Time" />
-      <span class="dim small">
-        {zone(Number.isNaN(Date.parse(at)) ? Date.now() : Date.parse(at))}
-      </span>
-    </>
-  )
-}
-
-function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode {
-  const { start = 'newest', at = '', partition = '', where = '', live } = route.value.query
-  const submit = (event: Event & { readonly currentTarget: HTMLFormElement }): void => {
+/** A change of any field applies all of them, so that the list always matches what the fields show. */
+function Toolbar(props: { readonly partitionCount: number; readonly reload: () => void }): VNode {
+  const { start = 'newest', partition = '', live, ...applied } = route.value.query
+  const [where, at] = [useDraft(applied['where'] ?? ''), useDraft(applied['at'] ?? '')]
+  const apply = (changes: Route['query'] = {}): void => {
+    updateQuery({ where: where.value, at: at.value, ...changes })
+  }
+  const applyTyped = (): void => {
+    apply()
+  }
+  const submit = (event: Event): void => {
     event.preventDefault()
-    const given = new FormData(event.currentTarget)
-    updateQuery(
-      Object.fromEntries(['where', 'at'].map((name) => [name, (given.get(name) ?? '') as string])),
-    )
+    apply()
+    props.reload()
   }
   return (
     <form class="toolbar" role="search" onSubmit={submit}>
       <input
+        {...where}
+        onChange={applyTyped}
         type="search"
         class="finder"
-        name="where"
-        key={where}
-        defaultValue={where}
         aria-label="Search records"
         spellcheck={false}
         autocapitalize="off"
@@ -144,34 +139,23 @@ function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode
         value={start}
         disabled={live === 'on'}
         onChange={({ currentTarget }) => {
-          updateQuery({ start: currentTarget.value, at: '' })
+          apply({ start: currentTarget.value, at: '' })
         }}
       >
         {Object.entries(starts).map(([value, label]) => (
           <option value={value}>{label}</option>
         ))}
       </select>
-      {start === 'offset' && (
-        <input
-          name="at"
-          class="short"
-          key={at}
-          defaultValue={at}
-          aria-label="Offset"
-          inputMode="numeric"
-          placeholder="0"
-        />
-      )}
-      {start === 'time' && <TimeInput at={at} />}
+      <StartInput start={start} field={{ ...at, onChange: applyTyped, disabled: live === 'on' }} />
       <select
         aria-label="Partition"
         value={partition}
         onChange={({ currentTarget }) => {
-          updateQuery({ partition: currentTarget.value })
+          apply({ partition: currentTarget.value })
         }}
       >
         <option value="">All partitions</option>
-        {Array.from({ length: partitionCount }, (_, index) => (
+        {Array.from({ length: props.partitionCount }, (_, index) => (
           <option value={index}>Partition {index}</option>
         ))}
       </select>
@@ -182,8 +166,30 @@ function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode
   )
 }
 
+function StartInput(props: {
+  readonly start: string
+  readonly field: ReturnType<typeof useDraft> & {
+    readonly onChange: () => void
+    readonly disabled: boolean
+  }
+}): VNode | null {
+  const { start, field } = props
+  if (start === 'offset')
+    return (
+      <input {...field} class="short" aria-label="Offset" inputMode="numeric" placeholder="0" />
+    )
+  if (start !== 'time') return null
+  const atMs = Date.parse(field.value)
+  return (
+    <>
+      <input {...field} type="datetime-local" step={1} aria-label="Time" />
+      <span class="dim small">{zone(Number.isNaN(atMs) ? Date.now() : atMs)}</span>
+    </>
+  )
+}
+
 function Progress({
-  records: { reading, more, stop },
+  records: { reading, more, stop, reload },
   isLive,
   topic,
 }: {
@@ -191,7 +197,7 @@ function Progress({
   readonly isLive: boolean
   readonly topic: string
 }): VNode {
-  const { records, passedCount, leftCount, leftOutCount, isRunning, cursor } = reading
+  const { records, passedCount, leftCount, leftOutCount, isRunning, cursor, atMs } = reading
   const total = passedCount + leftCount
   const isSearch = (route.value.query['where'] ?? '').trim() !== ''
   return (
@@ -216,6 +222,12 @@ function Progress({
       {!isRunning && (isLive || (isSearch && cursor !== null)) && (
         <button type="button" onClick={more}>
           Continue
+        </button>
+      )}
+      {!isLive && atMs !== undefined && <span>as of {clock(atMs)}</span>}
+      {!isLive && (
+        <button type="button" onClick={reload}>
+          Refresh
         </button>
       )}
       {records.length > 0 && <Downloads topic={topic} records={records} />}

@@ -5,7 +5,7 @@
 import { type Signal, useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
-import type { RecordView, StepView } from '../../protocol/http/core/views.ts'
+import type { RecordView, StepView, TopicView } from '../../protocol/http/core/views.ts'
 import { apiErrorOf, callApi, streamEvents } from '../api.ts'
 import { changeCount } from '../use-query.ts'
 
@@ -16,6 +16,8 @@ export interface ReadState extends StepView {
   /** In live mode, the number of records that the node skipped. */
   readonly leftOutCount: number
   readonly error?: string | undefined
+  /** When the first step returned. Later steps read only the offsets that existed then. */
+  readonly atMs?: number
 }
 
 export interface Records {
@@ -23,6 +25,8 @@ export interface Records {
   /** Continues from the cursor. */
   readonly more: () => void
   readonly stop: () => void
+  /** Discards the records, and reads again. */
+  readonly reload: () => void
 }
 
 const pageSize = 50
@@ -30,6 +34,8 @@ const pageSize = 50
 export const liveCountMax = 200
 const liveRate = 40
 const reconnectMs = 1000
+/** The node sends an event at least every 5 s. */
+const silenceMsMax = 15_000
 
 const initialState: ReadState = {
   records: [],
@@ -41,8 +47,13 @@ const initialState: ReadState = {
   leftOutCount: 0,
 }
 
-export function useRecords(topic: string, input: SearchInput, isLive: boolean): Records {
+export function useRecords(view: TopicView, input: SearchInput, isLive: boolean): Records {
+  const topic = view.name
   const reading = useSignal(initialState)
+  const reloadCount = useSignal(0)
+  const reload = (): void => {
+    reloadCount.value += 1
+  }
   const running = useRef(new AbortController())
   const stop = (): void => {
     running.current.abort()
@@ -79,14 +90,35 @@ export function useRecords(topic: string, input: SearchInput, isLive: boolean): 
       document.removeEventListener('visibilitychange', onVisibilityChange)
       stop()
     }
-  }, [topic, JSON.stringify(input), isLive, isLive || changeCount.value])
+  }, [view.id, JSON.stringify(input), isLive, isLive || changeCount.value, reloadCount.value])
+  const { records, isRunning } = reading.value
+  const isEmpty = !isLive && !isRunning && records.length === 0 && input.where === undefined
+  useReloadWhileEmpty(endsOf(view, input), isEmpty, reload)
   return {
     reading: reading.value,
     more: () => {
       run(isLive ? follow : search)
     },
     stop,
+    reload,
   }
+}
+
+function endsOf({ partitions }: TopicView, input: SearchInput): string {
+  return partitions
+    .filter(({ partition }) => partition === (input.partition ?? partition))
+    .map(({ highWatermark, lastStableOffset }) => `${highWatermark} ${lastStableOffset}`)
+    .join()
+}
+
+/** An empty list follows its topic. Other lists stay as they are while they are read, and a search is too costly. */
+function useReloadWhileEmpty(ends: string, isEmpty: boolean, reload: () => void): void {
+  const readEnds = useRef(ends)
+  useEffect(() => {
+    if (!isEmpty || readEnds.current === ends) return
+    readEnds.current = ends
+    reload()
+  }, [ends, isEmpty])
 }
 
 interface ReadRequest {
@@ -119,6 +151,7 @@ async function search(
     reading.value = {
       ...before,
       ...step,
+      atMs: before.atMs ?? Date.now(),
       records,
       passedCount: before.passedCount + step.passedCount,
       problems: [...problems.values()],
@@ -135,7 +168,8 @@ async function search(
 }
 
 /**
- * Tails until it is stopped or rejected. A broken stream, as when a laptop switches networks, resumes at its cursor.
+ * Tails until it is stopped or rejected. After a transient error, as when a laptop switches networks or the node
+ * restarts, it resumes at its cursor.
  */
 async function follow(reading: Signal<ReadState>, work: ReadRequest): Promise<void> {
   for (;;) {
@@ -143,7 +177,7 @@ async function follow(reading: Signal<ReadState>, work: ReadRequest): Promise<vo
       await followOnce(reading, work)
     } catch (cause) {
       const error = apiErrorOf(cause)
-      if (error.status !== 0 || work.signal.aborted) throw cause
+      if (!error.isTransient || work.signal.aborted) throw cause
       reading.value = { ...reading.value, error: error.message }
     }
     await new Promise((resolve) => setTimeout(resolve, reconnectMs))
@@ -176,6 +210,7 @@ async function followOnce(
         logicalTypes: true,
       },
       signal,
+      timeoutMs: silenceMsMax,
     },
     (event, json, id = '') => {
       if (event === 'record') fresh.unshift(json as RecordView)

@@ -19,7 +19,7 @@ import {
   queueLimitsView,
   queueLimitChanges,
 } from './core/views/job-views.ts'
-import { queueRow, queueView } from './core/views/queue-views.ts'
+import { deadLetterTopicRow, queueRow, queueView } from './core/views/queue-views.ts'
 import {
   newSchedule,
   scheduleDetailView,
@@ -37,6 +37,17 @@ const deadLetterSelector = {
 
 export const queueEndpoints = {
   'GET /queues': plainEndpoint('Topics with scheduled records', emptyObject, list(queueRow)),
+  'GET /dead-letters': plainEndpoint(
+    'Dead-letter topics, with the number of records that are neither retried nor deleted',
+    object(
+      {},
+      {
+        topic: described('Only the dead-letter topics of the queue in this topic.', text),
+        group: described('The share group of that queue. Default: the name of the topic.', text),
+      },
+    ),
+    list(deadLetterTopicRow),
+  ),
   'GET /topics/{topic}/queue': recordsEndpoint(
     'Scheduled records, and dead-letter records by reason; scans all dead-letter records',
     object({}, { reason: text, logicalTypes }),

@@ -24,6 +24,7 @@ const shareGroups: ShareGroupHooks<ClusterAccess> = {
     )
     return { ok: true, value }
   },
+  isPaused: (configs) => configs['sluice.share.paused'] === 'true',
   readBacklogs: async (access, timeoutMs) =>
     readScheduledBacklogs(access.client().admin.scheduled, { timeoutMs }),
 }
@@ -31,6 +32,7 @@ const shareGroups: ShareGroupHooks<ClusterAccess> = {
 export const queues: WebFeature<keyof typeof queueEndpoints> = {
   loadHandlers: async () => ({
     ...(await import('./web/queues.ts')).queueHandlers,
+    ...(await import('./web/dead-letter-topics.ts')).deadLetterTopicHandlers,
     ...(await import('./web/jobs.ts')).jobHandlers,
     ...(await import('./web/schedules.ts')).scheduleHandlers,
   }),

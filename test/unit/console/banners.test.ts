@@ -50,7 +50,7 @@ function healthOf(state: State): Health {
     findings: doctorViewOf(info).findings,
     brokers: ids.map((id) => ({ id, state: down.includes(id) ? 'fenced' : 'running' })),
     groups,
-    node: { hasController, unresponsiveBrokers: silent },
+    node: { hasController, unresponsiveBrokers: silent, unreachableBrokers: silent },
   }
 }
 
@@ -122,4 +122,11 @@ test('without findings, an outage is still reported and the cluster is never cal
   expect(bannersOf({ ...healthOf({ down: [2, 3] }), findings: undefined })).toMatchObject([
     { message: 'Brokers 2, 3 are down.' },
   ])
+})
+
+test('a broker that responds without its groups is not called unresponsive', () => {
+  const node = { hasController: false, unresponsiveBrokers: [1, 2], unreachableBrokers: [2] }
+  const [banner] = bannersOf({ ...healthOf({ down: [3] }), node })
+  expect(banner?.message).toMatch(/Broker 3 is down\. Broker 2 is not responding\.$/)
+  expect(banner?.details).toContain('Groups may be missing or stale.')
 })

@@ -42,7 +42,9 @@ test.each([
   ['delete', 604_800_000, -1, '7 d'],
   ['delete', -1, -1, 'unlimited'],
   ['delete', Number.MAX_SAFE_INTEGER, 0, '0 B per partition'],
-  ['compact,delete', 3_600_000, 2 ** 30, '60 min or 1.0 GiB per partition'],
+  ['compact,delete', 3_600_000, 2 ** 30, '1 h or 1 GiB per partition'],
+  ['delete', 216_000_000, 10.5 * 2 ** 30, '60 h or 10.5 GiB per partition'],
+  ['delete', 1500, 1e9, '1,500 ms or about 953.67 MiB per partition'],
   ['', 604_800_000, -1, 'unlimited'],
   ['compact', 604_800_000, -1, 'latest per key'],
 ])('retention of %s with %d ms and %d bytes: %s', (cleanupPolicy, ms, bytes, shown) => {

@@ -117,6 +117,8 @@ async function handle(
     setHeader,
   }
   const result = await handler(call as never)
+  if (access.statusAgeMs !== undefined)
+    setHeader('sluice-status-age-ms', String(access.statusAgeMs))
   if (kind !== 'change') return { json: result, headers }
   const { run, ...plan } = result as PlannedChange
   if (query['dryRun'] === true) return { json: { isDone: false, ...plan } }

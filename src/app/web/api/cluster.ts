@@ -14,7 +14,7 @@ import { listNames } from '../../operations/metadata-tree.ts'
 import { doctorViewOf } from '../../doctor/check-cluster.ts'
 import { webFeatures } from '../../../features/web.ts'
 import { gatherCluster, probeTimeoutMs } from '../../doctor/gather-cluster.ts'
-import { topicOf, unwrap } from '../visible-topics.ts'
+import { topicOf, unwrap, type VisibleTopic } from '../visible-topics.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
@@ -24,8 +24,8 @@ import { parseInteger } from '../../operations/integers.ts'
 import { type Handlers } from './handlers.ts'
 
 /**
- * Each topic in a timeline costs a pass over the metadata log, and each group a request. Above these limits they are
- * omitted, and must be requested individually.
+ * Each topic in a timeline costs a pass over the metadata log, and each group a request. A timeline has this many of
+ * each, and proportionally fewer topics if the log is longer. The others must be requested individually.
  */
 const timelineCountMax = 30
 const timelineLogLengthMax = 10_000
@@ -44,9 +44,9 @@ export const clusterHandlers = {
       isFenced ? [] : endpoints.map(({ host }) => host),
     )
     const { requiresCredentials } = shared.rules
-    const unresponsiveBrokers = roles.includes('broker')
-      ? shared.service(StatusPoller).unresponsiveBrokers()
-      : []
+    const missedBrokers = roles.includes('broker')
+      ? shared.service(StatusPoller).missedBrokers()
+      : { unresponsiveBrokers: [], unreachableBrokers: [] }
     return Promise.resolve({
       nodeId,
       clusterId,
@@ -56,7 +56,7 @@ export const clusterHandlers = {
       showsRecords: settings['http.records.enable'],
       allowsChanges: settings['http.changes.enable'],
       hasController: quorum.leaderId !== undefined,
-      unresponsiveBrokers,
+      ...missedBrokers,
       brokerHosts: [...new Set(hosts)],
       consoles: roles.includes('broker') ? shared.service(StatusPoller).consoles() : [],
     })
@@ -217,15 +217,21 @@ async function timelineOf(
   const limited = (
     type: 'topic' | 'group',
     names: readonly string[],
-    isCheap: boolean,
+    countMax: number,
   ): readonly ExplainRequest[] => {
-    if (isCheap && names.length <= timelineCountMax) return names.map((name) => ({ type, name }))
-    leftOut.add(
-      `There are too many ${type} events for one timeline: request the events of one ${type}.`,
-    )
-    return []
+    if (names.length > countMax)
+      leftOut.add(
+        `This timeline covers ${countMax} of ${names.length} ${type}s. For another, request the events of that ${type}.`,
+      )
+    return names.slice(0, countMax).map((name) => ({ type, name }))
   }
-  const topics = cluster.topics.map(({ name }) => name).filter((name) => !isInternalTopic(name))
+  const topics = cluster.topics
+    .filter(({ name }) => !isInternalTopic(name))
+    .map((topic) => ({ name: topic.name, ...troubleOf(topic) }))
+    .toSorted((one, other) => other.epoch - one.epoch)
+    .toSorted((one, other) => other.missingCount - one.missingCount)
+    .map(({ name }) => name)
+  const topicShare = Math.min(1, timelineLogLengthMax / cluster.metadataOffset)
   const nodes: readonly ExplainRequest[] = [
     { type: 'controller', name: '' },
     ...cluster.brokers.map(({ id }) => ({ type: 'broker', name: String(id) }) as const),
@@ -235,11 +241,13 @@ async function timelineOf(
     leftOut.add('Broker and controller events require the describe permission on the cluster.')
   const subjects: readonly ExplainRequest[] = [
     ...(canSeeNodes ? nodes : []),
-    ...limited('topic', topics, cluster.metadataOffset <= timelineLogLengthMax),
+    ...limited('topic', topics, Math.floor(topicShare * timelineCountMax)),
     ...limited(
       'group',
-      groups.map(({ described }) => described.groupId),
-      true,
+      groups
+        .toSorted((one, other) => other.described.members.length - one.described.members.length)
+        .map(({ described }) => described.groupId),
+      timelineCountMax,
     ),
   ]
   const found = await mapBounded(8, subjects, async (subject) =>
@@ -252,4 +260,17 @@ async function timelineOf(
   if (events.length > eventCountMax)
     leftOut.add(`${events.length - eventCountMax} older events are omitted.`)
   return { events: events.slice(-eventCountMax), leftOut: [...leftOut] }
+}
+
+/** A timeline prefers the topics with replicas outside the ISR, and then those whose leaders changed most often. */
+function troubleOf({
+  partitions,
+}: VisibleTopic): Readonly<Record<'missingCount' | 'epoch', number>> {
+  return {
+    missingCount: partitions.reduce(
+      (sum, { replicas, isr }) => sum + replicas.length - isr.length,
+      0,
+    ),
+    epoch: partitions.reduce((most, { leaderEpoch }) => Math.max(most, leaderEpoch), 0),
+  }
 }

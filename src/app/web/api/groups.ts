@@ -21,7 +21,7 @@ export const groupHandlers = {
     const { nodeId } = shared.listen
     if (
       status.groups.length === 0 &&
-      shared.service(StatusPoller).unresponsiveBrokers().includes(nodeId)
+      shared.service(StatusPoller).missedBrokers().unresponsiveBrokers.includes(nodeId)
     )
       throw new SluiceError(
         'COORDINATOR_NOT_AVAILABLE',

@@ -1,13 +1,25 @@
-/** The endpoints for clients and for one broker. They need permissions on the cluster. */
+/** The endpoints for clients, repairs and one broker. They need permissions on the cluster. */
+import { addressOfPeer } from '../../../cluster/access/core/client-usage.ts'
+import {
+  clientQuotaKeys,
+  connectionQuota,
+  effectiveQuota,
+  type QuotaLayer,
+} from '../../../config/client-quotas.ts'
+import { type ClientLoad } from '../../../protocol/core/api/clients.ts'
 import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../protocol/core/api/log-directories.ts'
 import { type BrokerDescription } from '../../../protocol/core/api/metadata.ts'
+import { clusterName } from '../../../protocol/core/security/acl.ts'
+import { type ClientRow } from '../../../protocol/http/core/client-views.ts'
 import { type BrokerDetailView } from '../../../protocol/http/core/views.ts'
+import { type WebCaller } from '../../../protocol/http/routes.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { logDirDetailOf } from '../../../client/admin/admin-types.ts'
 import { corruptRangeCount } from '../../operations/node-status.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
+import { pollCaller } from '../status/status-poller.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { clusterOf, type VisibleTopic } from '../visible-topics.ts'
 import { type Handlers } from './handlers.ts'
@@ -15,10 +27,46 @@ import { clientsViewOf } from '../../doctor/check-clients.ts'
 import { gatherClients } from '../../operations/client-load.ts'
 
 export const operatorHandlers = {
-  'GET /clients': async ({ access, input: { by = 'client', sort = 'requests' } }) => {
+  'GET /clients': async ({ access, input, request: { caller } }) => {
+    const { by = 'client', sort = 'requests', omitsOwn = false } = input
     await requirePermission(access, 'describe', 'cluster')
     const gathered = await gatherClients(access.client(), brokerTimeoutMs)
-    return clientsViewOf(gathered, { by, sort, limit: 200 })
+    const isOmitted = (load: ClientLoad): boolean =>
+      omitsOwn && [caller, pollCaller].some((own) => isLoadOf(own, load))
+    const view = clientsViewOf(gathered, { by, sort, limit: 200, isOmitted })
+    if (!access.canDescribe('cluster', clusterName, 'describe-configs')) return view
+    const image = access.shared.started.node.internals().metadata.current()
+    return {
+      ...view,
+      clients: view.clients.map((row) => ({ ...row, quotas: quotasFor(image, row) })),
+    }
+  },
+
+  'GET /repairs': async ({ access, input }) => {
+    await requirePermission(access, 'describe', 'cluster')
+    const running = (await clusterOf(access)).brokers.filter(
+      ({ id, isFenced }) => !isFenced && id === (input.broker ?? id),
+    )
+    const reports = await Promise.all(
+      running.map(async ({ id: broker }) => {
+        const call = { api: 'describe-health', request: {} } as const
+        const outcome = await access.requestBroker(broker, call, brokerTimeoutMs)
+        return { broker, health: outcome.ok ? outcome.value : undefined }
+      }),
+    )
+    return {
+      problems: reports.flatMap(({ broker, health }) =>
+        (health?.duties.find(({ duty }) => duty === 'replication')?.problems ?? []).map(
+          ({ condition, topics, detail = null }) => ({ broker, condition, topics, detail }),
+        ),
+      ),
+      repaired: reports.flatMap(({ broker, health }) =>
+        health?.repairedRangeCount === undefined
+          ? []
+          : { broker, rangeCount: health.repairedRangeCount },
+      ),
+      missingBrokers: reports.flatMap(({ broker, health }) => (health === undefined ? broker : [])),
+    }
   },
 
   'GET /brokers/{broker}': async ({ access, name }) => {
@@ -60,6 +108,26 @@ export const operatorHandlers = {
     }))
   },
 } satisfies Partial<Handlers>
+
+function isLoadOf({ principal, clientId, peer }: WebCaller, load: ClientLoad): boolean {
+  return (
+    load.clientId === clientId &&
+    load.address === addressOfPeer(peer) &&
+    load.user === principal.replace(/^User:/, '')
+  )
+}
+
+/** Where a row combines several names, only the default quotas are known to apply to all of them. */
+function quotasFor(image: QuotaLayer, row: ClientRow): Readonly<Record<string, number>> {
+  const caller = { user: row.user ?? '', clientId: row.clientId ?? '' }
+  const quotas = [
+    ...clientQuotaKeys.map((key) => [key, effectiveQuota(image, caller, key)?.value] as const),
+    ['connection_creation_rate', connectionQuota(image, row.address ?? '')] as const,
+  ]
+  return Object.fromEntries(
+    quotas.flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])),
+  )
+}
 
 function findBroker(brokers: readonly BrokerDescription[], name: string): BrokerDescription {
   const id = parseInteger(name, { what: 'The broker ID', max: 0x7fffffff })

@@ -11,11 +11,16 @@ import {
   reject,
   type Rejection,
 } from '../../../protocol/core/api/error-code.ts'
-import { type Isolation } from '../../../protocol/core/api/fetch.ts'
+import {
+  type Isolation,
+  type PartitionFetch,
+  type PartitionFetched,
+} from '../../../protocol/core/api/fetch.ts'
 import { type OffsetRange } from '../../../protocol/http/core/offset-ranges.ts'
 import { errorOfRejection } from '../../../client/errors.ts'
 import { brokerTimeoutMs, type PartitionWithLeader, noLeader } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
+import { findAbortedBatches, noAbortedBatches } from './aborted-batches.ts'
 import { type RecordMatcher } from './record-matcher.ts'
 import { type ScanResult, type ScanRequest } from './scan.ts'
 import { type FoundRecord, foundRecordsOf, pageBytesMax } from './shown-record.ts'
@@ -154,27 +159,26 @@ export class PartitionSearch {
 
   /** Returns undefined if the partition is temporarily unreadable. Throws `SluiceError` for a permanent error. */
   async #read(range: OffsetRange): Promise<ScanResult | undefined> {
-    const { access, isolation, matcher, topic, order } = this.#search
-    const { topicId, partition, leader } = this.#target
+    const { isolation, matcher, topic, order } = this.#search
     const limits = {
       countMax: this.#countMax - this.found.length,
       bytesMax: this.#bytesMax - this.foundBytes,
     }
-    const bytesMax = this.#nextFetchBytes(limits)
-    const partitions = [{ topicId, partition, fetchOffset: offset(range.from), bytesMax }]
-    const request = { waitMsMax: 500, bytesMin: 1, bytesMax, isolation, partitions }
-    const outcome =
-      leader === undefined
-        ? noLeader
-        : await access.requestBroker(leader, { api: 'fetch', request }, brokerTimeoutMs)
-    const { error, records = [] } = outcome.ok
-      ? (outcome.value.partitions[0] ?? {})
-      : { error: outcome }
+    const position = { fetchOffset: offset(range.from), bytesMax: this.#nextFetchBytes(limits) }
+    const { error, records } = await this.#fetch(position)
+    const { ranges: aborted, knownTo } =
+      isolation === 'committed'
+        ? noAbortedBatches
+        : await findAbortedBatches(
+            records,
+            async () => (await this.#fetch({ ...position, hidesAborted: true })).records,
+          )
+    const known = { ...range, to: Math.min(range.to, knownTo) }
     const fetchedBytes = records.reduce((sum, batches) => sum + batches.length, 0)
     const scanned =
       fetchedBytes === 0
         ? undefined
-        : await matcher.scan({ topic, range, order, ...limits }, records)
+        : await matcher.scan({ topic, range: known, aborted, order, ...limits }, records)
     for (const slice of records) releaseSlice(slice)
     this.readBytes += Math.max(fetchedBytes, scanned?.plainBytes ?? 0)
     this.problems.push(...(scanned?.batchErrors ?? []))
@@ -184,6 +188,22 @@ export class PartitionSearch {
     )
     this.#isDone = true
     return undefined
+  }
+
+  async #fetch(
+    position: Pick<PartitionFetch, 'fetchOffset' | 'bytesMax' | 'hidesAborted'>,
+  ): Promise<Pick<PartitionFetched, 'error' | 'records'>> {
+    const { access, isolation } = this.#search
+    const { topicId, partition, leader } = this.#target
+    const { bytesMax } = position
+    const partitions = [{ topicId, partition, ...position }]
+    const request = { waitMsMax: 500, bytesMin: 1, bytesMax, isolation, partitions }
+    const outcome =
+      leader === undefined
+        ? noLeader
+        : await access.requestBroker(leader, { api: 'fetch', request }, brokerTimeoutMs)
+    if (!outcome.ok) return { error: outcome, records: [] }
+    return outcome.value.partitions[0] ?? { records: [] }
   }
 
   /** Without terms, the records so far show how many bytes the rest of the share needs. */

@@ -39,7 +39,7 @@ export class RecordMatcher {
 
   /** Scans again whenever the batches have a schema ID that was not looked up yet. */
   async scan(
-    request: Pick<ScanRequest, 'topic' | 'range' | 'countMax' | 'bytesMax' | 'order'>,
+    request: Pick<ScanRequest, 'topic' | 'range' | 'aborted' | 'countMax' | 'bytesMax' | 'order'>,
     batches: readonly Uint8Array[],
   ): Promise<ScanResult> {
     for (;;) {

@@ -16,12 +16,14 @@ import { type OffsetRange } from '../../../protocol/http/core/offset-ranges.ts'
 import { matches, type Term } from '../../../protocol/http/core/record-filter.ts'
 import { type Compressor, openBatch } from '../../../ports/compressor.ts'
 import { StorageFault } from '../../../ports/fault.ts'
+import { type AbortedBatches } from './aborted-batches.ts'
 import { shownHeaderCountMax, type ShownRecords, ShownRecordWriter } from './shown-record.ts'
 import { type ThreadCodecs, type ThreadSchemas } from './thread-codecs.ts'
 
 export interface ScanRequest {
   readonly topic: string
   readonly range: OffsetRange
+  readonly aborted: AbortedBatches['ranges']
   /** Complete record batches. */
   readonly bytes: Uint8Array<ArrayBuffer>
   readonly terms: readonly Term[]
@@ -63,7 +65,7 @@ export async function scan(
   compressor: Compressor,
   codecs: ThreadCodecs,
 ): Promise<ScanResult> {
-  const { bytes, topic, range, terms, countMax, bytesMax, evidence } = request
+  const { bytes, topic, range, aborted, terms, countMax, bytesMax, evidence } = request
   const context = { decode: (field: Uint8Array) => codecs.decode(field)?.json, evidence }
   const isPastLimit = lateCheckOf(codecs)
   let [lastOffset, isLate] = [0, false]
@@ -71,7 +73,7 @@ export async function scan(
   let kept: Read[] = []
   let reached = range.from
   let plainBytes = 0
-  const shown = new ShownRecordWriter({ topic, partition: range.partition }, codecs)
+  const shown = new ShownRecordWriter({ topic, partition: range.partition, aborted }, codecs)
   const isFull = (): boolean => shown.count >= countMax || shown.bytes >= bytesMax
   const isEnough = (): boolean => isLate || isFull()
   const keepFrom = (cursor: RecordCursor): void => {

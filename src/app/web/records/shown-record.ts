@@ -6,6 +6,7 @@ import { type RecordView as Read } from '../../../protocol/core/record/batch-rea
 import { type RecordHeader } from '../../../protocol/core/record/batch-writer.ts'
 import { writeRecordMembers } from '../../operations/json-record.ts'
 import { OutputBuffer } from '../../operations/output-buffer.ts'
+import { type AbortedBatches } from './aborted-batches.ts'
 import { type ThreadCodecs } from './thread-codecs.ts'
 
 /** The most bytes of key, value and headers that are shown per record: twice the default `max.message.bytes`. */
@@ -59,19 +60,22 @@ export function jsonItemsOf(records: readonly FoundRecord[]): readonly Uint8Arra
   return pieces
 }
 
+interface Source {
+  readonly topic: string
+  readonly partition: number
+  readonly aborted: AbortedBatches['ranges']
+}
+
 /** A thread scans one fetch at a time, so its writers take turns with one buffer. */
 const output = new OutputBuffer()
 
 /** Collects the records of one partition. A new writer discards the records of the previous one. */
 export class ShownRecordWriter {
   readonly #index: number[] = []
-  readonly #source: { readonly topic: string; readonly partition: number }
+  readonly #source: Source
   readonly #codecs: ThreadCodecs
 
-  constructor(
-    source: { readonly topic: string; readonly partition: number },
-    codecs: ThreadCodecs,
-  ) {
+  constructor(source: Source, codecs: ThreadCodecs) {
     this.#source = source
     this.#codecs = codecs
     output.length = 0
@@ -87,7 +91,7 @@ export class ShownRecordWriter {
 
   /** Throws `MalformedBytesError`, and then writes nothing, if the headers are malformed. */
   add(read: Read): void {
-    const { topic, partition } = this.#source
+    const { topic, partition, aborted } = this.#source
     const { offset, timestampMs } = read
     const key = read.key()
     const value = read.value()
@@ -112,6 +116,8 @@ export class ShownRecordWriter {
       })
       output.text(`,"truncated":${JSON.stringify({ keyBytes, valueBytes, headerCount })}`)
     }
+    if (aborted.some(([from, to]) => from <= offset && offset < to))
+      output.text(',"isAborted":true')
     output.text('},')
     this.#index.push(offset, timestampMs, output.length)
   }

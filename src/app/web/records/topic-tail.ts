@@ -37,6 +37,8 @@ interface TailOptions {
 /** The pause between polls, and the limits of each poll. */
 const pollIntervalMs = 250
 const pollLimits = { msMax: 1000, bytesMax: 8 * 1024 * 1024 }
+/** An unchanged `progress` is repeated at this interval, so that a client can tell a quiet topic from a dead connection. */
+const heartbeatMs = 5000
 /** A longer cursor is not sent as an event ID, because it would not fit in the `Last-Event-ID` header. */
 const idLengthMax = 8000
 
@@ -63,16 +65,18 @@ export async function followRecords(
   )
   return {
     events: async (send) => {
-      for (let lastProgress = ''; !signal.aborted;) {
+      const { clock } = access.shared.started.ports
+      for (let last = { progress: '', atMs: 0 }; !signal.aborted;) {
         const { records, ...json } = await tail.poll()
         for (const record of records)
           await send({ event: 'record', json: new EncodedJson(jsonItemsOf([record])) })
         const id = tail.cursor()
         const progress = `${id} ${JSON.stringify(json)}`
-        if (progress !== lastProgress)
+        if (progress !== last.progress || clock.nowMs() - last.atMs >= heartbeatMs) {
           await send({ event: 'progress', json, ...(id.length <= idLengthMax && { id }) })
-        lastProgress = progress
-        await sleep(access.shared.started.ports.clock, pollIntervalMs, signal)
+          last = { progress, atMs: clock.nowMs() }
+        }
+        await sleep(clock, pollIntervalMs, signal)
       }
     },
   }

@@ -63,6 +63,8 @@ export interface ClusterStatus {
   readonly backlogOf: ((topics: readonly string[]) => readonly ScheduledBacklog[]) | undefined
   /** Brokers whose groups are missing or stale: they did not respond, or are down and cannot be failed over. */
   readonly unresponsiveBrokers: readonly NodeId[]
+  /** Other brokers that are not fenced, and did not respond. One that only lacks its groups is not among them. */
+  readonly unreachableBrokers: readonly NodeId[]
   /** The cache of `findTrailingMarkers`: whether a group's lag in a partition contains no records. */
   readonly markers: ReadonlyMap<string, boolean>
   /** The HTTP address of each node's first broker, if it has one. It is requested once per broker epoch. */

@@ -87,6 +87,9 @@ export async function pollStatus(
     groups: skipTrailingMarkers(groups, markers),
     backlogOf,
     unresponsiveBrokers: [...unresponsive].toSorted((one, other) => one - other),
+    unreachableBrokers: live.filter(
+      (id) => id !== access.shared.listen.nodeId && !directories.has(id),
+    ),
     consoles,
     directories,
     markers,

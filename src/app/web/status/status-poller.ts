@@ -30,6 +30,12 @@ const jitterMsMax = 20_000
 /** A result older than this is never returned. */
 const staleMs = 2 * pollIntervalMsMin
 
+export const pollCaller = {
+  principal: localNodePrincipal,
+  clientId: 'console',
+  peer: 'this node:0',
+}
+
 /**
  * The name of a history series. Plain `rate` and `lag` are cluster-wide. A group has one series per topic, so that a
  * caller can be shown the sum over only the topics that it may describe.
@@ -115,12 +121,16 @@ export class StatusPoller {
     return [...ids].flatMap((id) => this.#last?.topics.get(id)?.name ?? [])
   }
 
-  /** The brokers whose groups are missing from the last poll, except those that have returned since. */
-  unresponsiveBrokers(): ClusterStatus['unresponsiveBrokers'] {
+  /** The brokers that the last poll missed, except those that have returned since. */
+  missedBrokers(): Pick<ClusterStatus, 'unresponsiveBrokers' | 'unreachableBrokers'> {
     const { brokers } = this.#image()
     const hasReturned = (id: NodeId): boolean =>
       brokers.get(id)?.isFenced === false && brokers.get(id) !== this.#polledBrokers?.get(id)
-    return this.#last?.unresponsiveBrokers.filter((id) => !hasReturned(id)) ?? []
+    const { unresponsiveBrokers = [], unreachableBrokers = [] } = this.#last ?? {}
+    return {
+      unresponsiveBrokers: unresponsiveBrokers.filter((id) => !hasReturned(id)),
+      unreachableBrokers: unreachableBrokers.filter((id) => !hasReturned(id)),
+    }
   }
 
   /** The HTTP addresses of the brokers in the last poll. */
@@ -181,10 +191,9 @@ export class StatusPoller {
 
   async #pollOnce(): Promise<ClusterStatus> {
     const done = new AbortController()
-    const caller = { principal: localNodePrincipal, clientId: 'console', peer: 'this node:0' }
     // A node that is stopping does not wait for unresponsive brokers.
     const signal = AbortSignal.any([done.signal, this.#lifecycle.signal])
-    const access = new ClusterAccess(this.#shared, { caller, signal })
+    const access = new ClusterAccess(this.#shared, { caller: pollCaller, signal })
     const before = this.#last
     try {
       const { brokers } = this.#image()

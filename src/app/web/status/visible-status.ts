@@ -7,6 +7,7 @@ import { type TopicId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type BrokerDescription } from '../../../protocol/core/api/metadata.ts'
 import { topicResource, topicSetting } from '../../../config/effective-config.ts'
+import { isProtected } from '../../../config/deletion-protection.ts'
 import { groupResourcePrefix } from '../../../config/settings/group-settings.ts'
 import { deadLetterKey } from '../../../cluster/ownership/core/names.ts'
 import { TopicOwnership } from '../../../cluster/ownership/core/topic-ownership.ts'
@@ -82,6 +83,7 @@ export class VisibleStatus {
     access.requireBroker()
     const poller = access.shared.service(StatusPoller)
     const status = await poller.recent()
+    access.statusAgeMs = Math.round(access.shared.started.ports.clock.nowMs() - status.atMs)
     const cluster = await clusterOf(access)
     const groups = [...status.groups.keys()]
       .filter((name) => access.canDescribe('group', name))
@@ -238,15 +240,20 @@ export class VisibleStatus {
       bytes: this.#canSeeDisks ? sumOf(polled?.partitions.map(({ bytes }) => bytes)) : null,
       rate: polled?.rate ?? null,
       readers: this.#readersByTopic().get(id) ?? [],
-      retention: this.#retentionOf(name),
+      ...this.#configOf(name),
     }
   }
 
-  /** Only the topics and groups that the caller may describe are evidence, so that no other name is disclosed. */
   #ownerOf(topic: string): string | null {
+    const ownership = this.ownership()
+    return ownership.ownerOf(topic) === undefined ? null : ownership.describe(topic)
+  }
+
+  /** Only the topics and groups that the caller may describe are evidence, so that no other name is disclosed. */
+  ownership(): TopicOwnership {
     const { started } = this.#access.shared
     const { configs } = started.node.internals().metadata.current()
-    const ownership = new TopicOwnership({
+    return new TopicOwnership({
       topics: this.cluster.topics.map(({ name }) => ({
         name,
         configs: configs.get(topicResource(name)) ?? {},
@@ -260,20 +267,29 @@ export class VisibleStatus {
       })),
       auditTopic: started.settings['audit.log.topic'],
     })
-    return ownership.ownerOf(topic) === undefined ? null : ownership.describe(topic)
   }
 
-  #retentionOf(name: string): TopicView['retention'] {
-    if (!this.#access.canDescribe('topic', name, 'describe-configs')) return null
+  #configOf(name: string): Pick<TopicView, 'retention' | 'isProtected'> {
+    if (!this.#access.canDescribe('topic', name, 'describe-configs'))
+      return { retention: null, isProtected: null }
     const { started, listen, hooks } = this.#access.shared
     const image = started.node.internals().metadata.current()
     const node = { nodeId: listen.nodeId, settings: started.settings }
-    return {
+    const retention = {
       cleanupPolicy: topicSetting(image, node, { name, key: 'cleanup.policy' }),
       ms: topicSetting(image, node, { name, key: 'retention.ms' }),
       bytes: topicSetting(image, node, { name, key: 'retention.bytes' }),
       isTiered: hooks.isTiered?.(image, name) === true,
     }
+    return { retention, isProtected: isProtected(image.configs.get(topicResource(name))) }
+  }
+
+  #isPaused({ groupId, type }: PolledGroup['described']): boolean | null {
+    if (type !== 'share') return false
+    if (!this.#access.canDescribe('group', groupId, 'describe-configs')) return null
+    const { started, hooks } = this.#access.shared
+    const { configs } = started.node.internals().metadata.current()
+    return hooks.shareGroups?.isPaused(configs.get(groupResourcePrefix + groupId) ?? {}) === true
   }
 
   #readersByTopic(): ReadonlyMap<TopicId, TopicView['readers']> {
@@ -290,7 +306,15 @@ export class VisibleStatus {
     group: PolledGroup,
   ): Pick<
     GroupView,
-    'group' | 'type' | 'state' | 'lag' | 'isLagKnown' | 'stuck' | 'shared' | 'scheduled'
+    | 'group'
+    | 'type'
+    | 'state'
+    | 'isPaused'
+    | 'lag'
+    | 'isLagKnown'
+    | 'stuck'
+    | 'shared'
+    | 'scheduled'
   > {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
@@ -310,7 +334,8 @@ export class VisibleStatus {
       group,
       progress.map(({ position }) => position),
     )
-    const summary = { group: groupId, type, ...lag, shared, scheduled }
+    const isPaused = this.#isPaused(group.described)
+    const summary = { group: groupId, type, isPaused, ...lag, shared, scheduled }
     // With only the log start offset unknown, the records before the end may all be deleted.
     const measured = progress.filter(
       ({ end, position }) => end === undefined || position.lag !== undefined,
@@ -319,7 +344,7 @@ export class VisibleStatus {
     return {
       ...summary,
       state: group.isStale === true ? 'Unknown' : state,
-      stuck,
+      stuck: isPaused === true ? null : stuck,
     }
   }
 

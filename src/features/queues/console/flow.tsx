@@ -65,7 +65,7 @@ function Member({
         </a>
       )}{' '}
       <span class="dim">{notes.filter(Boolean).join(', ')}</span>
-      {lastError !== undefined && <div class="dim small">{escapeControls(lastError)}</div>}
+      {lastError !== undefined && <div class="dim small lines">{escapeControls(lastError)}</div>}
     </li>
   )
 }

@@ -107,7 +107,10 @@ function State({ job }: { readonly job: JobView }): VNode {
         ['Sent', timeOf(job.timestampMs)],
         ['Next attempt', timeOf(job.nextAttemptAtMs)],
         ['Ended', timeOf(job.finishedAtMs)],
-        ['Last error', lastError !== null && escapeControls(lastError)],
+        [
+          'Last error',
+          lastError !== null && <span class="lines">{escapeControls(lastError)}</span>,
+        ],
         ['No result', resultError !== null && escapeControls(resultError)],
         ['Record', place],
       ]}

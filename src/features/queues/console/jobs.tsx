@@ -1,8 +1,8 @@
 /** The page of one queue, which is a topic and a share group: its limits, and its jobs by state. */
-import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { JobView } from '../core/views/job-views.ts'
-import { Loaded, PageHeader, ResourceLink } from '../../../console/components/basics.tsx'
+import { apiErrorOf, callApi } from '../../../console/api.ts'
+import { Loaded, PageHeader, ResourceLink, useDraft } from '../../../console/components/basics.tsx'
 import { type Column, Table } from '../../../console/components/table.tsx'
 import { count, dateTime, fromNow } from '../../../console/format.ts'
 import { FieldPreview } from '../../../console/records/record-detail.tsx'
@@ -10,6 +10,7 @@ import { link, route } from '../../../console/route.ts'
 import { useQuery } from '../../../console/use-query.ts'
 import { Job, JobActions, type QueueName } from './job.tsx'
 import { QueueLimits } from './queue-limits.tsx'
+import { RetryAll } from './queues.tsx'
 
 const states: readonly JobView['state'][] = [
   'scheduled',
@@ -21,7 +22,9 @@ const states: readonly JobView['state'][] = [
   'cancelled',
   'waiting-children',
 ]
-const listedCountMax = 50
+const pageSize = 50
+/** The API lists no more jobs than this. */
+const listedCountMax = 1000
 
 export function Jobs(queue: QueueName): VNode {
   const { topic, group } = queue
@@ -42,6 +45,7 @@ export function Jobs(queue: QueueName): VNode {
       <QueueLimits group={group} />
       <StateTabs queue={queue} state={state} jobKey={key} />
       <FindJob queue={queue} state={state} jobKey={key} />
+      {state === 'dead' && key === undefined && <RetryAll {...queue} />}
       <JobTable queue={queue} state={state} jobKey={key} />
     </>
   )
@@ -84,41 +88,48 @@ function StateTabs({ queue: { topic, group }, state, jobKey }: Selection): VNode
   )
 }
 
+/** Opens the job with this ID. Any other text filters the list by key. */
 function FindJob({ queue: { topic, group }, state, jobKey = '' }: Selection): VNode {
-  const text = useSignal(jobKey)
-  const open = (event: Event): void => {
+  const text = useDraft(jobKey)
+  const find = (event: Event): void => {
     event.preventDefault()
-    location.hash = link(['queues', topic, group], { job: text.value.trim() })
-  }
-  const filter = (): void => {
-    location.hash = link(['queues', topic, group], {
-      state,
-      key: text.value === '' ? undefined : text.value,
-    })
+    const id = text.value.trim()
+    const open = (query: Parameters<typeof link>[1]): void => {
+      location.hash = link(['queues', topic, group], query)
+    }
+    callApi('GET /topics/{topic}/jobs/status', { name: topic, input: { group, id } }).then(
+      () => {
+        open({ job: id })
+      },
+      (cause: unknown) => {
+        // After a transient error it may still be an ID, and the job's page keeps trying.
+        open(id !== '' && apiErrorOf(cause).isTransient ? { job: id } : { state, key: text.value })
+      },
+    )
   }
   return (
-    <form class="toolbar" onSubmit={open}>
+    <form class="toolbar" onSubmit={find}>
       <input
+        {...text}
         type="search"
         class="finder"
         aria-label="Job ID or key"
         placeholder="Job ID or key  ( / )"
-        value={text.value}
-        onInput={({ currentTarget }) => (text.value = currentTarget.value)}
       />
-      <button type="submit">Find job</button>
-      <button type="button" onClick={filter}>
-        Filter by key
-      </button>
+      <button type="submit">Find</button>
     </form>
   )
 }
 
-function JobTable({ queue, state, jobKey }: Selection): VNode {
+function JobTable(selection: Selection): VNode {
+  const { queue, state, jobKey } = selection
+  const skip = Number(/^\d{1,3}$/.exec(route.value.query['skip'] ?? '')?.[0] ?? 0)
+  // One more job shows whether there is a next page.
   const input = {
     group: queue.group,
     state,
-    max: listedCountMax,
+    skip,
+    max: pageSize + 1,
     ...(jobKey !== undefined && { key: jobKey }),
   }
   return (
@@ -127,23 +138,37 @@ function JobTable({ queue, state, jobKey }: Selection): VNode {
         <>
           <Table
             label="Jobs"
-            rows={jobs}
+            rows={jobs.slice(0, pageSize)}
             columns={columnsOf(queue, state)}
-            empty={`No ${state} jobs${jobKey === undefined ? '' : ' with this key'}.`}
+            empty={`No ${skip > 0 ? 'further ' : ''}${state} jobs${jobKey === undefined ? '' : ' with this ID or key'}.`}
           />
+          <Pager {...selection} skip={skip} foundCount={jobs.length} />
           {jobKey !== undefined && (
             <p class="dim">
               The filter covers the first 1,000 {state} jobs of each priority level.
             </p>
           )}
-          {jobs.length === listedCountMax && (
-            <p class="dim">
-              Only {listedCountMax} jobs are shown. For more: <code>sluice job list</code>
-            </p>
-          )}
         </>
       )}
     </Loaded>
+  )
+}
+
+function Pager(
+  props: Selection & { readonly skip: number; readonly foundCount: number },
+): VNode | null {
+  const { queue, state, jobKey: key, skip, foundCount } = props
+  if (skip === 0 && foundCount <= pageSize) return null
+  const end = skip + Math.min(pageSize, foundCount)
+  const linkTo = (at: number): string =>
+    link(['queues', queue.topic, queue.group], { state, key, skip: at > 0 ? at : undefined })
+  return (
+    <nav class="more" aria-label="Paging">
+      {skip > 0 && <a href={linkTo(skip - pageSize)}>Previous</a>}
+      {foundCount > 0 && <span>{`Jobs ${count(skip + 1)} to ${count(end)}`}</span>}
+      {foundCount > pageSize && <a href={linkTo(end)}>Next</a>}
+      {end === listedCountMax && <span>A list ends after {count(listedCountMax)} jobs.</span>}
+    </nav>
   )
 }
 

@@ -3,9 +3,10 @@
  */
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../../protocol/http/core/endpoints.ts'
-import type { QueueView } from '../core/views/queue-views.ts'
+import type { DeadLetterTopicRow, QueueView } from '../core/views/queue-views.ts'
 import type { GroupRow } from '../../../protocol/http/core/views.ts'
 import {
+  Badge,
   PageHeader,
   Loaded,
   Meter,
@@ -29,6 +30,7 @@ import {
   escapeControls,
   time,
 } from '../../../console/format.ts'
+import type { QueueName } from './job.tsx'
 
 /** The states that the page of all queues counts. Narrow screens omit those that are `extra`. */
 const countedStates = [
@@ -39,8 +41,8 @@ const countedStates = [
   ['dead', 'Dead', 'number'],
 ] as const
 
-/** Dead-letter topics have no marker in the metadata, so they are recognized by naming convention. */
-const deadLetterPattern = /(^|[._-])(dead|dlq|dlt)/i
+/** Dead-letter records are counted by reading them. */
+const deadLetterPollMs = 10_000
 
 /** With a name, shows the queue of that topic. Its dead-letter records may outlive the topic itself. */
 export function Queues({ name }: { readonly name: string | undefined }): VNode {
@@ -62,7 +64,8 @@ export function Queues({ name }: { readonly name: string | undefined }): VNode {
 }
 
 function AllQueues(): VNode {
-  const [scheduled, topics] = [useQuery('GET /queues'), useQuery('GET /topics')]
+  const scheduled = useQuery('GET /queues')
+  const topics = useQuery('GET /dead-letters', {}, deadLetterPollMs)
   const named = (name: string): VNode => (
     <a class="name" href={link(['queues', name])}>
       {name}
@@ -108,17 +111,52 @@ function AllQueues(): VNode {
           {(rows) => (
             <Table
               label="Dead-letter topics"
-              rows={rows.filter(({ name }) => deadLetterPattern.test(name))}
-              empty="No topic name contains dead, dlq or dlt. For any other topic, open its “Queue” tab."
+              rows={rows}
+              empty="No dead-letter topics were found. For a topic with an unusual name, open its “Queue” tab."
               columns={[
-                { head: 'Topic', cell: ({ name }) => named(name) },
-                { head: 'Records', is: 'number', cell: ({ recordCount }) => count(recordCount) },
+                { head: 'Topic', cell: ({ topic }) => named(topic) },
+                { head: 'Records', is: 'number', cell: deadCountText },
               ]}
             />
           )}
         </Loaded>
       </Section>
     </>
+  )
+}
+
+function deadCountText({ count: value, isExact }: DeadLetterTopicRow): string {
+  return `${isExact || value === null ? '' : '≤'}${count(value)}`
+}
+
+/** Retries the dead jobs of a queue together, through their dead-letter records. */
+export function RetryAll({ topic, group }: QueueName): VNode {
+  const result = useQuery('GET /dead-letters', { input: { topic, group } }, deadLetterPollMs)
+  return (
+    <Loaded result={result}>
+      {(rows) =>
+        rows
+          .filter((row) => row.count !== 0)
+          .map((row) => (
+            <div class="sheet section-head limits">
+              <span>
+                Dead-letter records in{' '}
+                <a class="name" href={link(['queues', row.topic])}>
+                  {row.topic}
+                </a>
+                : <b>{deadCountText(row)}</b>
+              </span>
+              <span class="actions">
+                <RecordActions
+                  name={row.topic}
+                  input={{ all: true }}
+                  labels={['Retry all', 'Delete all']}
+                />
+              </span>
+            </div>
+          ))
+      }
+    </Loaded>
   )
 }
 
@@ -143,15 +181,22 @@ export function JobLinks({ group, topics }: Pick<GroupRow, 'group' | 'topics'>):
 
 function ShareGroups(): VNode {
   const queues = useQuery('GET /jobs/counts', {}, 5000).value ?? []
-  const countOf = (group: string, state: (typeof countedStates)[number][0]): VNode | string => {
+  const countOf = (group: string, state: (typeof countedStates)[number][0]): VNode => {
     const own = queues.filter((one) => one.group === group)
     const failed = own.find(({ counts }) => counts === null)
     if (own.length === 0 || failed !== undefined)
       return <span title={failed?.problem ?? ''}>–</span>
     const total = count(own.reduce((sum, { counts }) => sum + (counts?.[state] ?? 0), 0))
-    return own.some(({ counts }) => counts?.approximate?.includes(state) === true)
-      ? `${own.some(({ counts }) => counts?.hasEvicted === true) ? '~' : '≤'}${total}`
-      : total
+    const isExact = own.every(({ counts }) => counts?.approximate?.includes(state) !== true)
+    const sign = own.some(({ counts }) => counts?.hasEvicted === true) ? '~' : '≤'
+    const fullest = own.reduce((most, one) =>
+      (one.counts?.[state] ?? 0) > (most.counts?.[state] ?? 0) ? one : most,
+    )
+    return (
+      <a href={link(['queues', fullest.topic, group], { state })}>
+        {isExact ? total : sign + total}
+      </a>
+    )
   }
   return (
     <Loaded result={useQuery('GET /groups')}>
@@ -168,9 +213,10 @@ function ShareGroups(): VNode {
           columns={[
             {
               head: 'Group',
-              cell: ({ group, topics }) => (
+              cell: ({ group, isPaused, topics }) => (
                 <>
-                  <ResourceLink to="groups" name={group} />
+                  <ResourceLink to="groups" name={group} />{' '}
+                  {isPaused === true && <Badge tone="warn">paused</Badge>}
                   {topics.length > 0 && (
                     <div class="narrow">
                       Jobs in <JobLinks group={group} topics={topics} />
@@ -198,7 +244,11 @@ function ShareGroups(): VNode {
 }
 
 export function Queue({ name }: { readonly name: string }): VNode {
-  const result = useQuery('GET /topics/{topic}/queue', { name, input: { logicalTypes: true } }, 0)
+  const result = useQuery(
+    'GET /topics/{topic}/queue',
+    { name, input: { logicalTypes: true } },
+    deadLetterPollMs,
+  )
   return (
     <Loaded result={result}>
       {({ waiting, dead }) => (
@@ -304,15 +354,15 @@ function DeadLetters({
             {
               head: 'Value and reason',
               is: 'wide',
-              cell: ({ id, jobId, topic, group, value, readableValue, reason }) => (
+              cell: ({ id, jobId, queue, group, value, readableValue, reason }) => (
                 <>
                   <span class="mono">
                     <FieldPreview field={readableValue?.json ?? value} />
                   </span>
-                  <div class="dim small">
+                  <div class="dim small lines">
                     {escapeControls(reason)} <RecordLink topic={name} id={id} />{' '}
-                    {jobId !== undefined && group !== null && (
-                      <a href={link(['queues', topic, group], { job: jobId })}>View job</a>
+                    {queue !== undefined && group !== null && (
+                      <a href={link(['queues', queue, group], { job: jobId })}>View job</a>
                     )}
                   </div>
                 </>
@@ -343,7 +393,11 @@ function reasonColumns(
   dead: QueueView['dead'],
 ): readonly Column<QueueView['dead']['reasons'][number]>[] {
   return [
-    { head: 'Reason', is: 'wide', cell: ({ reason }) => escapeControls(reason) },
+    {
+      head: 'Reason',
+      is: 'wide',
+      cell: ({ reason }) => <span class="lines">{escapeControls(reason)}</span>,
+    },
     {
       head: 'Records',
       cell: (row) => (

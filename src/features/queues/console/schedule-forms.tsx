@@ -98,10 +98,11 @@ export function EditSchedule({ topic, name }: Pick<ScheduleView, 'topic' | 'name
 }
 
 export function PauseSchedule({
-  schedule: { topic, name, isPaused },
+  schedule: { topic, name, isPaused, isEnded },
 }: {
   readonly schedule: ScheduleView
-}): VNode {
+}): VNode | null {
+  if (isEnded) return null
   const verb = isPaused ? 'Resume' : 'Pause'
   return (
     <ChangeButton

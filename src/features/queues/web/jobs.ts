@@ -4,6 +4,7 @@ import { commandLine } from '../../../base/command-line.ts'
 import { type JobView } from '../core/views/job-views.ts'
 import { configChanges } from '../../../client/admin/admin-types.ts'
 import { type JobInfo } from '../client/admin/jobs/job-types.ts'
+import { listedCountMax } from '../client/admin/jobs/job-lister.ts'
 import { configsOf } from '../client/admin/queue-limit-configs.ts'
 import { throwItemError } from '../../../client/cluster/lost-response.ts'
 import { SluiceError } from '../../../client/errors.ts'
@@ -42,13 +43,12 @@ export const jobHandlers = {
   'GET /topics/{topic}/jobs': async ({
     access,
     name: topic,
-    input: { group, state, max, key },
+    input: { group, state, max = 100, skip = 0, key },
   }) => {
     await requireQueue(access, topic, group)
-    return viewsOf(
-      access,
-      await access.client().admin.queues.listJobs(topic, { group, state, countMax: max, key }),
-    )
+    const countMax = Math.min(skip + max, listedCountMax)
+    const jobs = await access.client().admin.queues.listJobs(topic, { group, state, countMax, key })
+    return viewsOf(access, jobs.slice(skip))
   },
 
   'GET /topics/{topic}/jobs/status': async ({ access, name: topic, input }) => {

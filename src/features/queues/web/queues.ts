@@ -5,6 +5,7 @@ import {
   type DeadLetterSelector,
   type DeadLetterList,
 } from '../client/admin/dead-letters/dead-letter-admin.ts'
+import { queueOf } from '../../../cluster/ownership/core/names.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { jsonBytes } from '../../../app/operations/json-record.ts'
 import { withReadableFields } from '../../../app/operations/readable-previews.ts'
@@ -63,7 +64,16 @@ export const queueHandlers = {
     )
     const deadRecords = deadLetters.map(
       ({ group = null, code = null, stack = null, key, value, ...deadLetter }) => {
-        return { ...deadLetter, group, code, stack, key: jsonBytes(key), value: jsonBytes(value) }
+        const job = deadLetter.jobId !== undefined && { queue: queueOf(deadLetter.topic) }
+        return {
+          ...deadLetter,
+          ...job,
+          group,
+          code,
+          stack,
+          key: jsonBytes(key),
+          value: jsonBytes(value),
+        }
       },
     )
     const count = counts.find(({ topic }) => topic === name)?.waitingCount ?? 0

@@ -22,7 +22,7 @@ import { type QueryResult, useQuery } from '../../../console/use-query.ts'
 /** Keeps the previous version on the page while the next loads, so that its selector keeps the focus. */
 function useVersion(name: string, version: string | undefined): QueryResult<SubjectView> {
   const input = version === undefined ? {} : { version: Number(version) }
-  const result = useQuery('GET /subjects/{subject}', { name, input }, 0)
+  const result = useQuery('GET /subjects/{subject}', { name, input }, 15_000)
   const last = useRef(result)
   if (result.value !== undefined || result.error !== undefined) last.current = result
   return last.current

@@ -1,7 +1,9 @@
 /** The ranking of clients, as `sluice top --json` prints it and the HTTP API returns it. */
 import {
   described,
+  dictionary,
   enumOf,
+  flag,
   integer,
   type Json,
   list,
@@ -27,24 +29,39 @@ export type ClientMeasure = (typeof clientMeasures)[number]
 
 export const clientsEndpointInput = object(
   {},
-  { by: enumOf(clientGroupings), sort: enumOf(clientMeasures) },
+  {
+    by: enumOf(clientGroupings),
+    sort: enumOf(clientMeasures),
+    omitsOwn: described(
+      "Omits the brokers' status polls, and HTTP requests from the caller's user and address. Default: false.",
+      flag,
+    ),
+  },
 )
 
 const name = described('Null if the row combines several.', nullable(text))
 
-const clientRow = object({
-  user: name,
-  clientId: name,
-  address: name,
-  requestsPerSecond: real,
-  bytesInPerSecond: real,
-  bytesOutPerSecond: real,
-  connectionCount: integer,
-  newConnectionsPerSecond: real,
-  producerIdsPerSecond: real,
-  commitsPerSecond: real,
-  errorsPerSecond: real,
-})
+const clientRow = object(
+  {
+    user: name,
+    clientId: name,
+    address: name,
+    requestsPerSecond: real,
+    bytesInPerSecond: real,
+    bytesOutPerSecond: real,
+    connectionCount: integer,
+    newConnectionsPerSecond: real,
+    producerIdsPerSecond: real,
+    commitsPerSecond: real,
+    errorsPerSecond: real,
+  },
+  {
+    quotas: described(
+      'The effective quotas, if the caller may describe the configuration of the cluster.',
+      dictionary(real),
+    ),
+  },
+)
 export type ClientRow = Json<typeof clientRow>
 
 export const clientsView = object({

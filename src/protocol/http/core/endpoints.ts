@@ -76,6 +76,7 @@ const newRecord = object(
     ...views.schemaFields,
     topic: described('Ignored, so that a record can be sent as it was read.', text),
     offset: described('Ignored, like topic.', integer),
+    isAborted: described('Ignored, like topic.', flag),
     readableKey: described('Ignored, like topic.', anything),
     readableValue: described('Ignored, like topic.', anything),
   },
@@ -120,6 +121,11 @@ const coreEndpoints = {
     'The broker configuration, with the source of each value; secrets are hidden',
     emptyObject,
     list(views.settingView),
+  ),
+  'GET /repairs': plainEndpoint(
+    'Corrupt and diverged replicas, and completed repairs, of all running brokers or of one',
+    object({}, { broker: index }),
+    views.repairsView,
   ),
   'GET /history': plainEndpoint(
     'Rate and lag over time, of the cluster, a topic or a group',

@@ -9,7 +9,7 @@ import { type SearchedField } from './searched-field.ts'
 export interface FilterEvidence {
   hasRecords: boolean
   hasMatch: boolean
-  /** The sources of the path terms whose field a record had. */
+  /** The sources of the path terms whose field a record had, and of the text terms that name one of its headers. */
   readonly resolved: Set<string>
   /** Some of the paths in the first records, such as `value.customer.name`. */
   readonly paths: Set<string>
@@ -32,6 +32,8 @@ const sampledCountMax = 20
 const pathCountMax = 200
 const pathLengthMax = 200
 const listedCountMax = 8
+/** A comparison that lacks `key.`, `value.` or `header.`, as its name and the rest. */
+const comparisonPattern = /^(?:\$?\.)?([\p{L}_][\p{L}\d_.-]*)((?:!=|[:=<>]).+)$/u
 
 export function noEvidence(): FilterEvidence {
   return {
@@ -47,10 +49,17 @@ export function noEvidence(): FilterEvidence {
 export function observe(
   evidence: FilterEvidence,
   terms: readonly HintedTerm[],
-  record: Readonly<Record<'key' | 'value', SearchedField>>,
+  record: Readonly<Record<'key' | 'value', SearchedField>> & {
+    readonly hasHeader: (name: string) => boolean
+  },
 ): void {
   evidence.hasRecords = true
   for (const { source, field, path } of terms) {
+    const name =
+      field === 'any' && !evidence.resolved.has(source)
+        ? comparisonPattern.exec(source)?.[1]
+        : undefined
+    if (name !== undefined && record.hasHeader(name)) evidence.resolved.add(source)
     if ((field !== 'key' && field !== 'value') || path === '' || evidence.resolved.has(source))
       continue
     const json = record[field].json()
@@ -77,7 +86,7 @@ export function hintsOf(
 ): readonly FilterHint[] {
   if (evidence.hasMatch || !evidence.hasRecords) return []
   return terms.flatMap((term) => {
-    const message = syntaxHint(term) ?? pathHint(term, evidence)
+    const message = syntaxHint(term, evidence) ?? pathHint(term, evidence)
     return message === undefined ? [] : { term: term.source, message }
   })
 }
@@ -107,7 +116,10 @@ function pathHint(
   return `No searched record has the field ${name}. ${advice}`
 }
 
-function syntaxHint({ source, field }: HintedTerm): string | undefined {
+function syntaxHint(
+  { source, field }: HintedTerm,
+  { resolved }: FilterEvidence,
+): string | undefined {
   if (source.endsWith('"')) return undefined
   const text = `${source} was searched as text.`
   if (/(^-?|[:=<>])'/.test(source)) return `${text} Quote with double quotes: "green tea".`
@@ -116,9 +128,9 @@ function syntaxHint({ source, field }: HintedTerm): string | undefined {
   if (field !== 'any') return undefined
   if (/^(and|or|not|&&|\|\|)$/i.test(source))
     return `${text} A record must match every term, and a leading - negates a term.`
-  const [, name, rest = ''] =
-    /^(?:\$?\.)?([\p{L}_][\p{L}\d_.-]*)((?:!=|[:=<>]).+)$/u.exec(source) ?? []
+  const [, name, rest = ''] = comparisonPattern.exec(source) ?? []
   if (name === undefined || rest.startsWith('://')) return undefined
+  if (resolved.has(source)) return `${text} To compare a header, write header.${name}${rest}.`
   if (/^(partition|offset|timestamp)$/.test(name))
     return `${text} Select a partition, an offset or a time with the controls of the search, or write value.${name}${rest} for a field.`
   const meant = name.startsWith('headers.') ? name.replace('headers', 'header') : `value.${name}`

@@ -100,7 +100,7 @@ export function matches(
   const isMatch = terms.every((term) => matchesTerm(term) !== term.isNegated)
   if (evidence === undefined || evidence.hasMatch) return isMatch
   evidence.hasMatch = isMatch
-  observe(evidence, terms, { key, value })
+  observe(evidence, terms, { key, value, hasHeader: (name) => headers(name).length > 0 })
   return isMatch
 }
 

@@ -45,6 +45,10 @@ export const nodeView = object({
     'Brokers whose groups the last status poll missed. Those groups are missing from lists or have the state Unknown.',
     ids,
   ),
+  unreachableBrokers: described(
+    'Brokers that are not fenced, but did not respond to the last status poll.',
+    ids,
+  ),
   brokerHosts: described('On a controller-only node: the hosts of the brokers.', list(text)),
   consoles: described(
     'The HTTP ports of the running nodes that are brokers, as of the last status poll.',
@@ -133,6 +137,26 @@ export const brokerDetailView = object({
 })
 export type BrokerDetailView = Json<typeof brokerDetailView>
 
+export const repairsView = object({
+  problems: list(
+    object({
+      broker: integer,
+      condition: described(
+        'corrupt: the repair is in progress, or waits for a replica. lost: no replica has an intact copy. diverged: the leader lacks committed records.',
+        text,
+      ),
+      topics: list(text),
+      detail: described('The partition and the offsets.', nullable(text)),
+    }),
+  ),
+  repaired: described(
+    'The brokers that have repaired corrupt ranges since they started.',
+    list(object({ broker: integer, rangeCount: integer })),
+  ),
+  missingBrokers: described('Running brokers that did not report their repairs.', ids),
+})
+export type RepairsView = Json<typeof repairsView>
+
 const lagFields = {
   lag: described(
     'Unless isLagKnown, it includes the last known lag of some partitions, or nothing for them.',
@@ -160,6 +184,7 @@ const topicFields = {
     'Null if the caller may not describe the configuration of the topic. -1 means no limit.',
     nullable(object({ cleanupPolicy: text, ms: real, bytes: real, isTiered: flag })),
   ),
+  isProtected: described('Whether deletion protection is on. Null like retention.', nullable(flag)),
 }
 
 export const topicRow = object({
@@ -258,6 +283,7 @@ export const recordView = object(
   },
   {
     ...readableFields,
+    isAborted: described('Present only if the transaction of the record was aborted.', flag),
     headerOrder: described(
       'Present only if the headers object does not preserve their order.',
       list(text),
@@ -328,6 +354,10 @@ const groupFields = {
   group: text,
   type: text,
   state: text,
+  isPaused: described(
+    'Whether it is a paused share group. Null if the caller may not describe its configuration.',
+    nullable(flag),
+  ),
   ...lagFields,
   stuck: stuckView,
 }
@@ -415,8 +445,11 @@ export type GroupView = Json<typeof groupView>
 const quorumReplica = object({
   id: integer,
   directoryId: text,
-  logEndOffset: integer,
-  lag: integer,
+  logEndOffset: described(
+    'Null until the replica has fetched from this leader.',
+    nullable(integer),
+  ),
+  lag: described('Only an upper limit while logEndOffset is null.', integer),
   lagMs: real,
   lastFetchMs: real,
   endpoint: nullable(text),

@@ -57,7 +57,7 @@ function overviewOf({ findings }: DoctorView): ReturnType<typeof bannersOf> {
     findings,
     brokers: [],
     groups: [],
-    node: { hasController: true, unresponsiveBrokers: [] },
+    node: { hasController: true, unresponsiveBrokers: [], unreachableBrokers: [] },
   })
 }
 

@@ -43,6 +43,10 @@ export const jobsQuery = object(
   { group, state: jobState },
   {
     max: described('Maximum number of jobs. Default: 100.', between(1, 1000)),
+    skip: described(
+      'Omits this many jobs. A list ends after 1000 jobs, with these.',
+      between(0, 999),
+    ),
     key: described('Only jobs with this key, among the first 1000 of each priority level.', text),
   },
 )

@@ -1,6 +1,7 @@
 /** The response schemas of the JSON API for the scheduled and dead-letter records of a topic. */
 import {
   described,
+  flag,
   integer,
   type Json,
   list,
@@ -15,6 +16,16 @@ export const queueRow = object({
   waitingCount: described('Number of scheduled records.', integer),
   deadCount: described('Number of scheduled records that could not be delivered.', integer),
 })
+
+export const deadLetterTopicRow = object({
+  topic: text,
+  count: nullable(integer),
+  isExact: described(
+    'False if count is only an upper limit, as for a topic of over 10,000 records.',
+    flag,
+  ),
+})
+export type DeadLetterTopicRow = Json<typeof deadLetterTopicRow>
 
 const previewFields = {
   key: described('Key and value are truncated to 1024 bytes.', jsonBytes),
@@ -34,7 +45,11 @@ const deadRecords = list(
       group: nullable(text),
       ...previewFields,
     },
-    { ...readableFields, jobId: described('The ID of the job, if a queue worker failed.', text) },
+    {
+      ...readableFields,
+      jobId: described('The ID of the job, if a queue worker failed.', text),
+      queue: described('With jobId: the queue. It differs from topic for a priority level.', text),
+    },
   ),
 )
 

@@ -45,13 +45,13 @@ test('once a broker has returned, no request gets the status from its outage', a
       process.pause()
       poller.invalidate()
       expect(await polledBrokers()).toEqual([1, 2])
-      expect(poller.unresponsiveBrokers()).toEqual([3])
+      expect(poller.missedBrokers()).toEqual({ unresponsiveBrokers: [3], unreachableBrokers: [3] })
 
       const { epoch } = registration()
       cluster.stop(third, 'kill')
       cluster.start(third)
       await fixture.until(() => registration().epoch > epoch && !registration().isFenced)
-      expect(poller.unresponsiveBrokers()).toEqual([])
+      expect(poller.missedBrokers()).toEqual({ unresponsiveBrokers: [], unreachableBrokers: [] })
       expect(await polledBrokers()).toEqual([1, 2, 3])
       await shared.close()
     },

@@ -88,6 +88,7 @@ test.each([
   ['customer=ann', 'write value.customer=ann', order],
   ['$.total>1', 'write value.total>1', order],
   ['headers.trace=x', 'write header.trace=x', order],
+  ['trace=x1', 'write header.trace=x1', order],
   ['partition=3', 'Select a partition', order],
   ['coffee OR milk', 'must match every term', order],
   ['cof*', 'no wildcards', order],
@@ -100,7 +101,8 @@ test.each([
 ])('the hint for %s matches /%s/', (text, hint, value) => {
   const [terms, evidence] = [parseFilter(text), noEvidence()]
   if (!terms.ok) throw new Error(terms.message)
-  const record = { key: () => utf8('ann'), value: () => utf8(value), headers: () => [] }
+  const headers = [{ name: 'trace', value: utf8('x1') }]
+  const record = { key: () => utf8('ann'), value: () => utf8(value), headers: () => headers }
   matches(terms.value, record, { evidence })
   expect(
     hintsOf(terms.value, evidence)

@@ -39,7 +39,7 @@ import { scheduleIdOf } from '../../../core/api/scheduled.ts'
 type QueueQuery = Pick<JobQuery, 'topic' | 'group' | 'deadline'>
 type LevelQuery = QueueQuery & { readonly topicId: TopicId }
 
-const listedCountMax = 1000
+export const listedCountMax = 1000
 const readConcurrencyMax = 8
 /** The dead-letter records that a count reads if it need not be exact. */
 const quickDeadCountMax = 2000

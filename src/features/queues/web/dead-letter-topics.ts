@@ -1,0 +1,71 @@
+/** The endpoint that finds the dead-letter topics, and counts their records as `sluice dlq list` does. */
+import { type Handlers } from '../../../app/web/api/handlers.ts'
+import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
+import { VisibleStatus } from '../../../app/web/status/visible-status.ts'
+import { missingPermissions } from '../../../client/cluster/permissions.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import {
+  deadLetterTopicsOf,
+  isDeadLetterName,
+  settledTopic,
+} from '../../../cluster/ownership/core/names.ts'
+import { mapBounded } from '../../../runtime/semaphore.ts'
+
+/** Counting reads the records on the broker's event loop. A larger topic, or one that is slow, gets an upper limit. */
+const countedLengthMax = 10_000
+const countTimeoutMs = 3000
+const concurrencyMax = 4
+/** The names that other tools use. Such a topic is listed only if it may hold dead-letter records. */
+const customaryName = /(^|[._-])(dead|dead[._-]?letters?|dlq|dlt)([._-]|$)/i
+
+export const deadLetterTopicHandlers = {
+  'GET /dead-letters': async ({ access, input: { topic: queue, group } }) => {
+    const status = await VisibleStatus.of(access)
+    const ownership = status.ownership()
+    const names = new Set(status.cluster.topics.map(({ name }) => name))
+    const roleOf = (name: string): string | undefined => ownership.ownerOf(name)?.role
+    const isCertain = (name: string): boolean =>
+      roleOf(name) === 'dead-letter' ||
+      isDeadLetterName(name) ||
+      roleOf(settledTopic(name)) === 'settled'
+    const isOfQueue = (name: string, topic: string, id = topic): boolean =>
+      deadLetterTopicsOf(topic, id).includes(name) ||
+      (roleOf(name) === 'dead-letter' && ownership.ownerOf(name)?.groups.includes(id) === true)
+    const candidates = status.cluster.topics.filter(({ name }) =>
+      queue === undefined
+        ? isCertain(name) || (roleOf(name) === undefined && customaryName.test(name))
+        : isOfQueue(name, queue, group),
+    )
+    const signal = AbortSignal.timeout(countTimeoutMs)
+    const rows = await mapBounded(concurrencyMax, candidates, async (topic) => {
+      const { name, recordCount } = status.topicRow(topic)
+      const read = [name, settledTopic(name)].filter((each) => names.has(each))
+      const isCountable = recordCount !== null && recordCount <= countedLengthMax
+      const count =
+        recordCount === 0 ? 0 : isCountable ? await countOf(access, read, signal) : undefined
+      return { topic: name, count: count ?? recordCount, isExact: count !== undefined }
+    })
+    return rows
+      .filter(({ topic, count }) => count !== 0 || isCertain(topic))
+      .toSorted((one, other) => (one.topic < other.topic ? -1 : 1))
+  },
+} satisfies Partial<Handlers>
+
+/** `topics` are a dead-letter topic and its `.settled` topic, if it has one. Undefined if they cannot be read in time. */
+async function countOf(
+  access: ClusterAccess,
+  topics: readonly string[],
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const client = access.client()
+  const [topic = ''] = topics
+  try {
+    // Unlike a denied request, this check is not audited, which matters to a page that polls.
+    if ((await missingPermissions(client.connection(), { topics }, signal)) !== undefined)
+      return undefined
+    return (await client.admin.deadLetters.list(topic, { countMax: 0, signal })).count
+  } catch (cause) {
+    if (signal.aborted || cause instanceof SluiceError) return undefined
+    throw cause
+  }
+}
