@@ -1,5 +1,7 @@
 /** Builds the CLI reference from the command tree, so that it always matches `--help`. */
 import { type Command } from 'commander'
+import { present } from '../../src/base/assert.ts'
+import { commandsByGroup } from '../../src/app/cli/command-groups.ts'
 import { addCommand as addCompletion } from '../../src/app/cli/commands/completion.ts'
 import { fullNameOf, loadProgram, trailingHelp } from '../../src/app/cli/program.ts'
 import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
@@ -8,15 +10,22 @@ import { code, escaped, type Page, referencePage, table, undescribed } from './p
 export async function cliPages(): Promise<readonly Page[]> {
   const program = await loadProgram()
   addCompletion(program)
-  const index = program.commands.map((command) => [
-    `<a id="sluice-${command.name()}"></a>[${code(command.name())}](cli/${command.name()}.md)`,
-    escaped(command.description()),
+  const byName = new Map(program.commands.map((command) => [command.name(), command]))
+  const index = commandsByGroup.flatMap(({ heading, commands }) => [
+    `### ${heading}`,
+    table(
+      ['Command', 'Description'],
+      commands.map(([name]) => [
+        `<a id="sluice-${name}"></a>[${code(name)}](cli/${name}.md)`,
+        escaped(present(byName.get(name), `the command ${name}`).description()),
+      ]),
+    ),
   ])
   const blocks = [
     '# CLI reference',
     'The `sluice` command runs nodes and administers clusters. `sluice COMMAND --help` prints the same text as these pages.',
     '## Commands',
-    table(['Command', 'Description'], index),
+    ...index,
     '## Global options',
     optionsTable(program),
     textBlock(trailingHelp(program)),

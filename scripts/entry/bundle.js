@@ -54,8 +54,9 @@ async function bundleRecordCommands() {
   const isIncluded = (id, importer) =>
     /^([./\0]|@grpc\/|commander|csv-parse|re2js)/.test(id) || importer.includes('/node_modules/')
   const isUnused = (id, importer) =>
-    /\/(app\/cli\/(main|command-table)|features\/[\w-]+\/cli|streams-ports)\.ts$/.test(importer) &&
-    !/\/(produce|consume|consume-share)\.ts$/.test(id)
+    /\/(app\/cli\/(command-groups|command-table)|features\/[\w-]+\/cli|streams-ports)\.ts$/.test(
+      importer,
+    ) && !/\/(produce|consume|consume-share)\.ts$/.test(id)
   const bundled = await rolldown({
     input: cli,
     platform: 'node',

@@ -9,7 +9,7 @@ import { tables } from './tables/cli.ts'
 import { tieredStorage } from './tiered-storage/cli.ts'
 
 export const cliFeatures: readonly CliFeature[] = [
-  // In the order of their commands in the help, and of their findings in `sluice doctor`.
+  // In the order of their commands within a group of the help, and of their findings in `sluice doctor`.
   queues,
   schemas,
   tables,

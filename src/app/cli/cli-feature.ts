@@ -12,8 +12,6 @@ import type { Shell } from './shell.ts'
 export interface CliFeature {
   /** By name. */
   readonly commands: Readonly<Record<string, CommandEntry>>
-  /** The command that they follow in the help. */
-  readonly after: string
   /** Its checks for `sluice doctor`. */
   readonly diagnose?: (client: Client, shell: Shell) => Promise<Diagnosis>
   /** Adds subcommands to `sluice doctor`. */
@@ -37,7 +35,21 @@ interface CommandModule {
   readonly addCommand: (program: Command) => void
 }
 
+/** The headings of `sluice --help` and of the CLI reference, everyday tasks first. */
+export const commandGroups = {
+  local: 'Get started',
+  records: 'Topics and records',
+  jobs: 'Job queues',
+  pipelines: 'Streams, schemas and connectors',
+  diagnosis: 'Monitor and diagnose',
+  configuration: 'Configure',
+  security: 'Security',
+  copies: 'Back up and migrate',
+  maintenance: 'Run and maintain nodes',
+} as const
+
 export interface CommandEntry {
+  readonly group: keyof typeof commandGroups
   readonly summary: string
   readonly load: () => Promise<CommandModule>
 }

@@ -5,7 +5,7 @@
 import { CommanderError } from 'commander'
 import { packageVersion } from '../../host/system/package-version.ts'
 import { commandNameOf } from './command-name.ts'
-import { commands as described } from './command-table.ts'
+import { commandsByGroup } from './command-groups.ts'
 import { clientVariables, optionVariables } from '../config/client-variables.ts'
 import { CommandError, describeFailure, exitStatus } from '../operations/failure.ts'
 import { reportIgnoredInput } from './ignored-input.ts'
@@ -13,14 +13,6 @@ import { withOptionHint } from './kafka-options.ts'
 import { createProgram } from './program.ts'
 import { escapeControls } from './terminal-escape.ts'
 import { warningOf } from './warning.ts'
-
-const commands = {
-  ...described,
-  completion: {
-    summary: 'Print a shell completion script',
-    load: async () => import('./commands/completion.ts'),
-  },
-}
 
 const program = createProgram().exitOverride()
 
@@ -50,18 +42,29 @@ async function run(argv: readonly string[]): Promise<void> {
       process.stdout.write(`sluice ${packageVersion()}\n`)
       return
     }
-    for (const [name, { summary, load }] of Object.entries(commands)) {
-      if (name === called) (await load()).addCommand(program)
-      else program.command(name).description(summary)
-    }
+    await addCommands(called)
     reportIgnoredInput(program)
-    const isKnown = called === undefined || called === 'help' || Object.hasOwn(commands, called)
+    const isKnown =
+      called === undefined ||
+      called === 'help' ||
+      program.commands.some((one) => one.name() === called)
     // For an unknown command, `--help` would print the general help instead of an error.
     const words = isKnown ? argv : argv.filter((word) => word !== '--help' && word !== '-h')
     await program.parseAsync(words.length === 0 ? ['--help'] : [...words], { from: 'user' })
     printStderrJson(undefined)
   } catch (cause) {
     fail(cause, isJson)
+  }
+}
+
+/** Every other command is only a line of the help. */
+async function addCommands(called: string | undefined): Promise<void> {
+  for (const { heading, commands } of commandsByGroup) {
+    program.commandsGroup(`${heading}:`)
+    for (const [name, { summary, load }] of commands) {
+      if (name === called) (await load()).addCommand(program)
+      else program.command(name).description(summary)
+    }
   }
 }
 

@@ -1,5 +1,5 @@
 /** The root command `sluice` with its global options. `main.ts` runs it; completion and the CLI reference describe it. */
-import { Command } from 'commander'
+import { Command, Help } from 'commander'
 import { commands } from './command-table.ts'
 
 const help = `
@@ -53,9 +53,19 @@ export function createProgram(): Command {
     .option('--quiet', 'print no notes or progress on stderr')
     .option('--no-color', 'disable colours')
     .option('--version', 'print the version')
+    .configureHelp({ formatHelp })
     .addHelpText('after', help)
     .addHelpText('afterAll', ({ command }) => (command.parent === null ? '' : footerOf(command)))
     .helpCommand(false)
+}
+
+/** The root command lists its commands before the global options, which would otherwise fill the first screen. */
+function formatHelp(command: Command, helper: Help): string {
+  const text = Help.prototype.formatHelp.call(helper, command, helper)
+  if (command.parent !== null) return text
+  const sections = text.trimEnd().split('\n\n')
+  const isOptions = (section: string): boolean => section.startsWith('Options:')
+  return `${sections.toSorted((one, other) => Number(isOptions(one)) - Number(isOptions(other))).join('\n\n')}\n`
 }
 
 /** The root command with the code of every subcommand loaded. */

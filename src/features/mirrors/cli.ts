@@ -7,11 +7,11 @@ import { collect } from '../../app/cli/shell.ts'
 export const mirrors: CliFeature = {
   commands: {
     mirror: {
+      group: 'copies',
       summary: 'Mirror topics from a Kafka cluster, preserving offsets',
       load: async () => import('./cli/mirror.ts'),
     },
   },
-  after: 'reassign',
   extendDoctor: (doctor) => {
     doctor
       .command('migrate')

@@ -4,9 +4,9 @@ import type { CliFeature } from '../../app/cli/cli-feature.ts'
 export const schemas: CliFeature = {
   commands: {
     schema: {
+      group: 'pipelines',
       summary: 'Manage the schema registry',
       load: async () => import('./cli/schema.ts'),
     },
   },
-  after: 'group',
 }

@@ -4,11 +4,11 @@ import type { CliFeature } from '../../app/cli/cli-feature.ts'
 export const streams: CliFeature = {
   commands: {
     streams: {
+      group: 'pipelines',
       summary: 'Describe, reset or replay stream-processing applications',
       load: async () => import('./cli/streams.ts'),
     },
   },
-  after: 'transaction',
   diagnose: async (client) => {
     const { probeTimeoutMs } = await import('../../app/doctor/gather-cluster.ts')
     const { checkStreams } = await import('./cli/check-streams.ts')

@@ -4,11 +4,11 @@ import type { CliFeature } from '../../app/cli/cli-feature.ts'
 export const tables: CliFeature = {
   commands: {
     table: {
+      group: 'pipelines',
       summary: 'Inspect and manage the Iceberg tables of topics',
       load: async () => import('./cli/table.ts'),
     },
   },
-  after: 'group',
   diagnose: async ({ admin }, shell) => {
     const { probeTimeoutMs } = await import('../../app/doctor/gather-cluster.ts')
     const { diagnoseTables } = await import('./cli/check-tables.ts')

@@ -4,9 +4,9 @@ import type { CliFeature } from '../../app/cli/cli-feature.ts'
 export const tieredStorage: CliFeature = {
   commands: {
     backup: {
+      group: 'copies',
       summary: 'Check and restore the backups in an object store',
       load: async () => import('./cli/backup.ts'),
     },
   },
-  after: 'logdirs',
 }
