@@ -113,7 +113,6 @@ const programs: Readonly<Record<string, string>> = {
     const states = [(await queues.retryJob('NAME', id, group)).state, (await queues.getJob('NAME', id, group)).state]
     if (states.join() !== 'dead,waiting') throw new Error(states.join())`,
   'scheduled records, schemas and mirrors': `await client.admin.createTopic('NAME')
-    await client.admin.schemas.takeOver()
     const notes = topic('NAME', { value: serde.avro('string') })
     const { scheduleId } = await client.producer().send(notes, { value: '1', delayMs: 60_000 })
     await client.admin.scheduled.cancel(scheduleId)

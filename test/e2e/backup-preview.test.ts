@@ -53,7 +53,6 @@ beforeAll(async () => {
     await admin.groups.resetOffsets('slow', 'earliest', { topic: 'orders' })
     await admin.deleteRecords('orders', [{ partition: 1, before: 1 }])
     await admin.groups.resetOffsets('quick', 'latest', { topic: 'orders' })
-    await admin.schemas.takeOver()
     await admin.schemas.register('orders-value', { text: '"string"' })
     await admin.schedules.upsert('jobs', 'yearly', { everyMs: 365 * 86_400_000, value: 'x' })
     await admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 })

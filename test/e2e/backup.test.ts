@@ -221,7 +221,6 @@ test('a corrupt backup does not block other topics, and --skip-corrupt completes
 
 test('a restore includes the topic’s schemas, and is rejected if the registry has conflicting IDs', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
-  await client.admin.schemas.takeOver()
   const config = { 'remote.storage.enable': 'true' }
   await client.admin.createTopic('counts', { partitions: 1, config })
   await client.producer().send(topic('counts', { value: serde.avro('int') }), { value: 42 })
@@ -235,7 +234,6 @@ test('a restore includes the topic’s schemas, and is rejected if the registry 
   const cliOnEmpty = async (...args: readonly string[]): Promise<CommandResult> =>
     sluice([...args, '--bootstrap', empty.bootstrap])
   await using other = new Client({ bootstrap: empty.bootstrap })
-  await other.admin.schemas.takeOver()
   await other.admin.schemas.register('own', { text: '"string"' })
   const restore = ['backup', 'restore', 'counts', '--store', url]
   const rejected = await cliOnEmpty(...restore)

@@ -72,8 +72,10 @@ beforeAll(async () => {
     sasl: { username: 'admin', password },
     requestTimeoutMs: 60_000,
   })
-  expect(await api.call('GET /subjects')).toEqual({ registry: null, subjects: [] })
-  await client.admin.schemas.takeOver()
+  expect(await api.call('GET /subjects')).toMatchObject({
+    registry: { compatibility: 'BACKWARD' },
+    subjects: [],
+  })
   await client.admin.users.set('reader', password)
   await client.admin.acls.add([
     { principal: 'User:reader', operation: 'read', resourceType: 'topic', name: 'avro' },

@@ -46,7 +46,6 @@ beforeAll(async () => {
   clusterId = (await client.admin.describeCluster()).clusterId
   backup = await backUpAnotherCluster()
   await client.admin.createTopic('jobs', { partitions: 1 })
-  await client.admin.schemas.takeOver()
   await client.admin.schemas.register('typed-value', { type: 'AVRO', text: '"string"' })
   await client.admin.createTopic('typed', {
     partitions: 1,

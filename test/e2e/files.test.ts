@@ -72,7 +72,6 @@ test.each([
   'a registered %s schema gives cells their types, and the file comes back',
   async (type, text) => {
     const { admin } = client
-    await admin.schemas.takeOver()
     await admin.createTopic(type, { partitions: 1 })
     await admin.schemas.register(`${type}-value`, { type, text })
     await admin.schemas.register(`${type}-key`, { text: '"long"' })

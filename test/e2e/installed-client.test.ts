@@ -62,7 +62,6 @@ beforeAll(async () => {
   tarball = await packClient(tempDir)
   await createProject(project, [tarball])
   cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })
-  await cluster.client().admin.schemas.takeOver()
 })
 
 afterAll(async () => {

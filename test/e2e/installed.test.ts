@@ -187,7 +187,6 @@ test('without optional packages, the README’s program runs when imported, requ
     run(project, esbuild, ['requires.cts', ...flags], { NODE_PATH: join(root, 'node_modules') })
     expect(run(tempDir, process.execPath, [bundle])).toMatch(expected)
     expect(sluice('consume', 'orders', '--bootstrap', bootstrap)).toBe('{"item":"tea"}\n'.repeat(3))
-    sluice('schema', 'takeover', '--bootstrap', bootstrap)
     writeFileSync(join(project, 'schemas.cjs'), schemaProgram)
     expect(run(project, process.execPath, [onlyCommonJs, 'schemas.cjs', bootstrap])).toBe(
       'loaded at the start: 0\ntea\ntea\ntea\n',

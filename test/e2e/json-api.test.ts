@@ -6,7 +6,6 @@ import { spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { endpoints } from '../../src/protocol/http/core/endpoints.ts'
-import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { runShellLine } from '../processes/shell-line.ts'
 import { WebApi } from '../processes/web-api.ts'
@@ -119,7 +118,6 @@ test('a dry run changes nothing, and the command that it returns makes the chang
 })
 
 test('a record with a registered schema is shown as JSON, and can be produced again unchanged', async () => {
-  expect((await sluice(['schema', 'takeover', '--bootstrap', running.bootstrap])).status).toBe(0)
   const schema = JSON.stringify({
     type: 'record',
     name: 'Order',

@@ -62,7 +62,6 @@ test('the history of a group names only topics that the caller may describe', as
 
 test('SCHEMA_IS_REFERENCED names the referencing subject only to an operator', async () => {
   const { schemas } = root.admin
-  await schemas.takeOver()
   const text = '{"type":"record","name":"Order","fields":[]}'
   await schemas.register('orders-value', { type: 'AVRO', text })
   await schemas.register('payroll-value', {

@@ -57,7 +57,6 @@ beforeAll(async () => {
     { 'sluice.iceberg.mode': 'bytes' },
   )
   await admin.admin.tables.flush('hidden')
-  await admin.admin.schemas.takeOver()
   await admin.admin.schemas.register('hidden-value', { text: '"string"' })
   for (const user of ['nobody', 'viewer', 'limited']) await admin.admin.users.set(user, secret)
   await admin.admin.acls.add([
@@ -291,7 +290,6 @@ test(
     )
     expect(await statusOf('/debug/heap')).toBe(403)
 
-    await client.admin.schemas.takeOver()
     await cluster.cluster.stop(1)
     const { grpc, quorum, dir = '' } = cluster.status.nodes[0] ?? {}
     const listeners = `CLIENT://${grpc},CONTROLLER://${quorum},SECURE://127.0.0.1:${await freePort()}`

@@ -278,7 +278,6 @@ test('the CLI and the JSON API retry a dead job for other readers only on reques
 test('the CLI and the JSON API encode a schedule’s record with the topic’s schemas, as the SDK does', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const { admin } = client
-  await admin.schemas.takeOver()
   await admin.createTopic('reports', { partitions: 1 })
   const fields = [{ name: 'kind', type: 'string' }]
   const reports = topic('reports', {

@@ -23,11 +23,7 @@ test('schemas are added, checked and shown, and their records are produced and c
     'syntax = "proto3"; message Key { string user_name = 1; }',
   )
 
-  expect(await run('schema list')).toMatchObject({
-    status: 1,
-    stderr: expect.stringMatching(/sluice schema takeover\n$/) as unknown,
-  })
-  expect((await run('schema takeover')).stdout).toContain('The schema registry is enabled.')
+  expect(await run('schema list --json')).toMatchObject({ status: 0, stdout: '[]\n' })
   expect((await run('schema add orders-value order.avsc')).stdout).toBe(
     'The schema is version 1 of orders-value, with ID 1.\n',
   )
@@ -92,9 +88,13 @@ test('schemas are added, checked and shown, and their records are produced and c
     'topic delete _schemas --yes',
     'topic create _schemas --partitions 1 --config cleanup.policy=compact',
     'produce _schemas --format json',
-    'schema takeover',
   ])
     expect(await run(step, step.startsWith('produce') ? copy : '')).toMatchObject({ status: 0 })
+  expect(await run('schema list')).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/sluice schema takeover\n$/) as unknown,
+  })
+  expect((await run('schema takeover')).stdout).toContain('The schema registry is enabled.')
   expect((await run('consume orders --format json --max 1')).stdout).toBe(line)
   expect((await run('schema add other-value new.json')).stdout).toMatch(/with ID \d{7,}\./)
 
@@ -135,7 +135,6 @@ test('over HTTP, every broker requires authentication and ACLs on the subject’
   await client.admin.acls.add([
     { principal: 'User:ann', resourceType: 'topic', name: 'orders', operation: 'write' },
   ])
-  await client.admin.schemas.takeOver()
   await waitForMetadata(client)
 
   for (const { http } of cluster.status.nodes) {

@@ -185,7 +185,6 @@ test('the catalog opens a table by a name that was split at its dots, and by slu
 
 test('erase finds a key in each version of its schema, and delete-records points to it', async () => {
   const name = 'Shop.public.users'
-  await client.admin.schemas.takeOver()
   for (const text of ['"int"', '"long"']) {
     const { id } = await client.admin.schemas.register(`${name}-key`, { text })
     for (const zigzag of [14, 16])

@@ -198,7 +198,6 @@ test.skipIf(isOff)(
   async () => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     await using client = new Client({ bootstrap: cluster.bootstrap })
-    await client.admin.schemas.takeOver()
     // Python has no nanoseconds, and cannot read an empty body. It passes top-level bytes through without a schema.
     const generated = avroCases(seed, 500, /nanos|big-decimal|fixed-uuid/).filter(
       (one) =>

@@ -62,7 +62,6 @@ test.skipIf(process.env['INTEROP'] !== 'all').for([
   async ([name, run]) => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     await using client = new Client({ bootstrap: cluster.bootstrap })
-    await client.admin.schemas.takeOver()
     const producer = client.producer()
     const recordAt = async (format: string, offset: number) => {
       const handle = topic(format, { value: serdes[format] ?? (serde.bytes as Serde<unknown>) })

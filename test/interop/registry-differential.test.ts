@@ -134,7 +134,6 @@ test.skipIf(process.env['INTEROP'] !== 'all')(
     const pythonPath = [await confluentPython(), await pythonProtoc()].join(':')
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     await using client = new Client({ bootstrap: cluster.bootstrap })
-    await client.admin.schemas.takeOver()
     const [protobuf, json] = [[], []] as [
       Awaited<ReturnType<typeof protobufCase>>[],
       Awaited<ReturnType<typeof jsonCase>>[],

@@ -169,7 +169,6 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
 test('no two schemas get the same ID, despite concurrent callers, deletions and a restart', async () => {
   await using cluster = await startCluster(1)
   const { schemas } = cluster.client().admin
-  await schemas.takeOver()
   await schemas.configure({ compatibility: 'NONE' })
   const callers = [schemas, cluster.client().admin.schemas]
   const subjects = ['a', 'b', 'c']

@@ -123,7 +123,6 @@ export function interfaces(options: {
     const { bootstrap, status } = running
     const node = { bootstrap, http: status.nodes[0]?.http ?? '', pid: status.nodes[0]?.pid ?? 0 }
     const client = stack.use(new Client({ bootstrap }))
-    await client.admin.schemas.takeOver()
     await client.admin.createTopic('probe', { partitions: 1 })
     // The plain loop finds its libraries only from inside the checkout.
     await mkdir(join(root, '.cache'), { recursive: true })

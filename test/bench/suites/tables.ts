@@ -90,7 +90,6 @@ interface Backfill {
 async function backfill({ client, pid }: Broker, { mode, recordCount, dayCount }: Backfill) {
   const { admin } = client
   await admin.createTopic('orders', { partitions: 4, config: { 'retention.ms': '-1' } })
-  await admin.schemas.takeOver()
   const { id } = await admin.schemas.register('orders-value', {
     type: 'AVRO',
     text: JSON.stringify(orderSchema),

@@ -66,7 +66,6 @@ test.each([
   await using cluster = await startCluster(3)
   const { admin } = cluster.client()
   await admin.createTopic('in', { partitions: 6 })
-  await admin.schemas.takeOver()
   const to = topic('in', { key: key as ReturnType<typeof serde.json>, value: serde.string })
   const recordsOf = (make: typeof idFirst) => ids.map((id) => ({ key: wrap(make(id)), value: '' }))
   await using first = cluster.client().producer()

@@ -100,7 +100,6 @@ test.each([...services])('a broker survives random requests to %s', async (servi
   await applications['log'](client, sleep)
   await applications['jobs'](client, sleep)
   await client.admin.schedules.upsert(orders, 'tick', { everyMs: 5000, value: 'tea' })
-  await client.admin.schemas.takeOver()
   await client.admin.schemas.register('orders-value', { text: '"string"' })
   await client.admin.alterConfig(
     { type: 'topic', name: 'orders' },

@@ -204,7 +204,6 @@ describe.runIf(isInterop)('the PostgreSQL sink', () => {
     ],
   ])('creates and fills its table from %s', async (_, format, value, expected) => {
     const db = await create('')
-    await db.client.admin.schemas.takeOver()
     await send(db, [])
     await db.client.producer().send(topic(db.topicOf('t'), { value: format }), { value })
     db.sink({ key: ['id'] })

@@ -22,7 +22,6 @@ const newSubject = () => `subject-${subjectCount++}`
 beforeAll(async () => {
   cluster = await startCluster(1)
   client = cluster.client()
-  await client.admin.schemas.takeOver()
 })
 afterAll(async () => cluster[Symbol.asyncDispose]())
 

@@ -43,7 +43,7 @@ import { type CoordinatorShard } from '../../../log/state-machine/coordinator-sh
 export type RegistryShard = CoordinatorShard<Registry, RegistryRecord>
 
 export interface RegistryServiceDeps {
-  readonly shard: RegistryShard
+  readonly shard: Pick<RegistryShard, 'execute'>
   readonly clock: Clock
   readonly checker: SchemaChecker
   readonly life: () => string

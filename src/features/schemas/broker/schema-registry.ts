@@ -1,7 +1,7 @@
 /**
- * The schema registry on one broker. After the takeover of `_schemas`, each of its replicas runs the state machine. The
- * leader handles requests. Other brokers forward them to the leader, and retry across leader changes until the caller's
- * deadline.
+ * The schema registry on one broker. Once the first change or a takeover has made `_schemas` the registry's topic, each
+ * of its replicas runs the state machine. The leader handles requests. Other brokers forward them to the leader, and
+ * retry across leader changes until the caller's deadline.
  */
 import { FairShare } from '../../../base/fair-share.ts'
 import { type NodeId } from '../../../base/id.ts'
@@ -20,7 +20,7 @@ import {
 import { type RegistryApi } from '../core/api/schemas.ts'
 import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
-import { schemasTopicOf, takeoverOf } from '../core/schemas-topic.ts'
+import { rejectIfDisabled, schemasTopicOf, takeoverOf } from '../core/schemas-topic.ts'
 import { type LeaderSnapshot, recordsOf } from '../core/registry/snapshot.ts'
 import { findingsOf } from '../core/registry/reads.ts'
 import { registryCodec, type RegistryRecord } from '../core/registry/records.ts'
@@ -33,6 +33,7 @@ import { type LeaderCalls } from '../../../log/state-machine/leader-calls.ts'
 import { type StateMachineSpec } from '../../../log/state-machine/coordinator-shard.ts'
 import { RegistryShardService, type RegistryShard } from './registry-service.ts'
 import { SchemaValidation } from './schema-validation.ts'
+import { respondWhileUnused } from './unused-registry.ts'
 import { rejectMirrorWrite } from '../../../cluster/metadata/core/image/read-only.ts'
 
 type RegistryOutcome<A extends RegistryApi> = Outcome<Apis[A]['response']>
@@ -52,10 +53,12 @@ export interface SchemaRegistryDeps {
     plan: StateMachineSpec<Registry, RegistryRecord>,
   ) => CoordinatorRuntime<Registry, RegistryRecord>
   readonly leaderCalls: LeaderCalls
+  /** Waits until the metadata has every acknowledged change. Without a controller, that fails only if `isRequired`. */
+  readonly catchUp: (caller: RequestLimits, isRequired: boolean) => Promise<Rejection | undefined>
+  /** Creates the topic of an unused registry. The controller rejects that if the registry is disabled. */
+  readonly createTopic: (caller: RequestLimits) => Promise<Outcome<unknown>>
 }
 
-/** How long a broker waits for its metadata to show a takeover that another broker has already acknowledged. */
-const takeoverWaitMs = 300
 /** Time reserved before the deadline to send the caller an error. */
 const responseMarginMs = 100
 
@@ -72,10 +75,7 @@ const queuedCountMax = 128
 /** Such requests that other brokers passed on, as many as the leader’s queues hold. */
 const passedOnCountMax = 1024
 
-const registryOff = reject(
-  'SCHEMA_REGISTRY_OFF',
-  `The schema registry of this cluster is off. Stop any other registry that writes ${schemasTopic}, then run: sluice schema takeover`,
-)
+const noChecker = reject('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')
 /** A fenced broker may be cut off from the quorum, and may have missed the takeover. */
 const registryUnknown = reject(
   'NOT_READY',
@@ -121,22 +121,18 @@ export class SchemaRegistry {
     request: Apis[A]['request'],
     caller: RequestLimits,
   ): Promise<RegistryOutcome<A>> {
-    const { metadata, ports } = this.#deps
-    const { clock } = ports
+    const early = this.#isEnabled() ? undefined : await this.#handleUnused(api, request, caller)
+    if (early !== undefined) return early
     const { isRead = false, isIdempotent = isRead } = operationOf(api)
-    if (
-      !(await metadata.published.until(() => this.#isEnabled(), {
-        timeout: { clock, ms: takeoverWaitMs },
-      }))
-    )
-      return this.#deps.isServing() ? registryOff : registryUnknown
     const retries = this.#deps.leaderCalls.retries(() => this.#leader(), {
       deadlineAtMs: caller.deadlineAtMs - responseMarginMs,
       signal: caller.signal,
     })
     let unknown: Rejection | undefined
     for (;;) {
-      const outcome = await this.#tryWithinShare(api, request, caller)
+      const outcome = await this.#withinShare(api, request, caller, async () =>
+        this.#tryOnce(api, request, caller),
+      )
       if (outcome.ok || !isRetriable(outcome.code) || request.isPassedOn === true) return outcome
       if (outcomeOf(outcome.code) === 'unknown' && !isRead) unknown = outcome
       if (unknown !== undefined && !isIdempotent) return unknown
@@ -168,13 +164,41 @@ export class SchemaRegistry {
     return outcome.ok ? outcome.value : undefined
   }
 
-  /** Counts a request on the broker that received it from the client, because the leader sees only that broker. */
-  async #tryWithinShare<A extends RegistryApi>(
+  /** Handles a request that finds no takeover in the metadata. Returns undefined once there is one. */
+  async #handleUnused<A extends RegistryApi>(
     api: A,
     request: Apis[A]['request'],
     caller: RequestLimits,
-  ): Promise<RegistryOutcome<A>> {
-    if (!queuedApis.has(api)) return this.#tryOnce(api, request, caller)
+  ): Promise<RegistryOutcome<A> | undefined> {
+    const { metadata, ports, isServing, catchUp, createTopic } = this.#deps
+    // A consumer treats a record as invalid if its ID is unknown, and a request is passed on only after a takeover. So
+    // these two never get the response of an empty registry from metadata that may be stale.
+    const isRequired =
+      (api === 'get-schema' || request.isPassedOn === true) &&
+      rejectIfDisabled(metadata.current()) === undefined
+    const behind = await catchUp(caller, isRequired)
+    if (this.#isEnabled()) return undefined
+    if (!isServing()) return registryUnknown
+    const rejection = behind ?? rejectIfDisabled(metadata.current())
+    if (rejection !== undefined) return rejection
+    const { schemaChecker: checker, clock } = ports
+    if (checker === undefined) return noChecker
+    const response = await this.#withinShare(api, request, caller, async () =>
+      respondWhileUnused({ checker, clock }, api, request, caller.deadlineAtMs),
+    )
+    if (response !== undefined) return response
+    const created = await createTopic(caller)
+    return created.ok ? catchUp(caller, true) : created
+  }
+
+  /** Counts a request on the broker that received it from the client, because the leader sees only that broker. */
+  async #withinShare<T>(
+    api: RegistryApi,
+    request: Pick<Apis[RegistryApi]['request'], 'isPassedOn'>,
+    caller: RequestLimits,
+    work: () => Promise<T>,
+  ): Promise<T | Rejection> {
+    if (!queuedApis.has(api)) return work()
     const { principal = localNodePrincipal } = caller
     const shares = request.isPassedOn === true ? this.#passedOn : this.#queued
     if (!shares.admits(principal))
@@ -184,7 +208,7 @@ export class SchemaRegistry {
       )
     shares.take(principal)
     try {
-      return await this.#tryOnce(api, request, caller)
+      return await work()
     } finally {
       shares.release(principal)
     }
@@ -218,8 +242,7 @@ export class SchemaRegistry {
     const { ports, metadata, clusterId } = this.#deps
     const [shard] = this.#ensureCoordinator().loadedShards()
     const checker = ports.schemaChecker
-    if (checker === undefined)
-      return reject('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')
+    if (checker === undefined) return noChecker
     if (shard === undefined)
       return reject(
         'COORDINATOR_LOAD_IN_PROGRESS',
@@ -240,7 +263,8 @@ export class SchemaRegistry {
       const topic = schemasTopicOf(image)
       return this.#isEnabled() && topic !== undefined
         ? rejectMirrorWrite(image, topic.id)
-        : registryOff
+        : (rejectIfDisabled(image) ??
+            reject('NOT_READY', `${schemasTopic} was deleted: try again.`))
     }
     const service = this.#services.getOrInsertComputed(
       shard,

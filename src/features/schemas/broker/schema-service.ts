@@ -6,12 +6,13 @@ import {
   type ServiceHandler,
   type ServiceHandlers,
 } from '../../../log/broker/broker-services.ts'
-import { whenApplied } from '../../../log/broker/handlers/catch-up.ts'
+import { catchUp, requireCurrent, whenApplied } from '../../../log/broker/handlers/catch-up.ts'
 import { forward } from '../../../log/broker/handlers/forward.ts'
 import { stateMachineLog } from '../../../log/partitions/state-machine-log.ts'
 import { type WritePolicySource } from '../../../log/partitions/write-policies.ts'
 import { CoordinatorRuntime } from '../../../log/state-machine/coordinator-runtime.ts'
 import { reject } from '../../../protocol/core/api/error-code.ts'
+import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type RegistryApi } from '../core/api/schemas.ts'
 import { isRegistryTopic } from '../core/schemas-topic.ts'
 import { validationKeys } from '../settings.ts'
@@ -81,6 +82,12 @@ function createRegistry(deps: ServiceDeps): SchemaRegistry {
     localId: identity.nodeId,
     isServing: () => deps.registrationState.isServing(),
     leaderCalls,
+    catchUp: async (caller, isRequired) =>
+      isRequired ? requireCurrent(deps, caller) : catchUp(deps, [schemasTopic], caller),
+    createTopic: async (caller) => {
+      const request = { isUndone: false, onlyIfUnused: true } as const
+      return whenApplied(deps, await forward(deps, 'take-over-schemas', request, caller), caller)
+    },
     coordinate: (plan) => {
       const { clock, telemetry } = ports
       const coordinator = new CoordinatorRuntime({ plan, clock, telemetry, background })
@@ -94,7 +101,7 @@ function createRegistry(deps: ServiceDeps): SchemaRegistry {
 
 const registryTopic: WritePolicySource = ({ topicName, partition }, image) => {
   if (!isRegistryTopic(image, topicName)) return undefined
-  const message = `${topicName}-${partition} is written by the cluster's schema registry only`
+  const message = `${topicName}-${partition} is written by the cluster's schema registry only. To hand it to another registry, run: sluice schema takeover --undo`
   return { reserved: reject('INVALID_TOPIC_EXCEPTION', message) }
 }
 

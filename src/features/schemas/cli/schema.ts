@@ -35,25 +35,20 @@ const help = `
 The subject TOPIC-value holds the schemas of a topic's values, and TOPIC-key those of its keys.
 
 Examples:
-  sluice schema takeover                         # enable the registry, once
   sluice schema add orders-value order.avsc
   sluice schema add orders-value order.proto --reference money.proto=money.proto
   sluice schema check orders-value order.avsc
   sluice schema list
   sluice schema show orders-value > order.avsc
   sluice schema config orders-value --compatibility FULL_TRANSITIVE
-  sluice schema delete orders-value --at 2`
+  sluice schema delete orders-value --at 2
+  sluice schema takeover                         # only to replace another registry`
 
 export function addCommand(program: Command): void {
   const schema = program
     .command('schema')
     .description('Manage the schema registry.')
     .addHelpText('after', help)
-  schema
-    .command('takeover')
-    .description('Enable the registry; afterwards only the cluster writes to _schemas')
-    .option('--undo', 'disable the registry and keep its schemas')
-    .action(takeOver)
   schema
     .command('list [subject]')
     .description('List the latest version of each subject, or all versions of one subject')
@@ -101,6 +96,13 @@ export function addCommand(program: Command): void {
       ),
     )
     .action(configure)
+  schema
+    .command('takeover')
+    .description(
+      'Take _schemas over from another registry; afterwards only the cluster writes to it',
+    )
+    .option('--undo', 'disable the registry and leave _schemas, with its schemas, to another one')
+    .action(takeOver)
 }
 
 function withFile(command: Command): Command {

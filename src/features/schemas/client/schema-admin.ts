@@ -48,7 +48,7 @@ export interface SchemaRegistryDescription {
 
 /**
  * Manages the Confluent-compatible schema registry. Available as `client.admin.schemas`. Every call accepts `signal`
- * and `timeoutMs`, and fails with `SCHEMA_REGISTRY_OFF` before `takeOver`.
+ * and `timeoutMs`, and fails with `SCHEMA_REGISTRY_OFF` while the schemas may belong to another registry: see `takeOver`.
  *
  * @example
  * const { id } = await client.admin.schemas.register('orders-value', { text: await readFile('order.avsc', 'utf8') })
@@ -62,7 +62,11 @@ export class SchemaAdmin {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Enables the registry with the schemas stored in `_schemas`. Only the cluster can then write to that topic. */
+  /**
+   * Serves the schemas that another registry stored in `_schemas`. Only the cluster can then write to that topic. A
+   * cluster with mirrored or restored topics and no `_schemas` also needs this call, and starts with no schemas. A new
+   * cluster does not need it.
+   */
   async takeOver(options: CallOptions = {}): Promise<SchemaRegistryDescription> {
     await this.#request('take-over-schemas', { isUndone: false }, options)
     return this.describe(options)

@@ -56,7 +56,8 @@ function Subjects(): VNode {
             empty={
               registry === null ? (
                 <>
-                  The schema registry is disabled. To enable it: <code>sluice schema takeover</code>
+                  The schema registry is disabled, because another registry may own the schemas. To
+                  take them over: <code>sluice schema takeover</code>
                 </>
               ) : subjects.length > 0 ? (
                 'No matching subjects.'

@@ -1,10 +1,16 @@
-/** The controller's part of the schema registry: it takes over the `_schemas` topic, and then protects it. */
+/** The controller's part of the schema registry: it creates or takes over the `_schemas` topic, and then protects it. */
 import { type Apis } from '../../../protocol/core/api/apis.ts'
 import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
 import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { topicResource } from '../../../config/effective-config.ts'
 import { type ConfigRecord } from '../../../cluster/metadata/core/records/config.ts'
-import { schemasTopicOf, takeoverKey, takeoverOf, isRegistryTopic } from './schemas-topic.ts'
+import {
+  isRegistryTopic,
+  rejectIfDisabled,
+  schemasTopicOf,
+  takeoverKey,
+  takeoverOf,
+} from './schemas-topic.ts'
 import { decided } from '../../../log/state-machine/core/state-machine.ts'
 import { type ClusterView, type Decision } from '../../../cluster/controller/core/decision.ts'
 import { type SoftState } from '../../../cluster/controller/core/soft-state.ts'
@@ -29,17 +35,20 @@ export const schemaController: ControllerFeature = {
 /** Creates `_schemas` if it does not exist. Repeating a takeover changes nothing. */
 function decideTakeOverSchemas(
   view: ClusterView,
-  { isUndone }: Apis['take-over-schemas']['request'],
+  { isUndone, onlyIfUnused }: Apis['take-over-schemas']['request'],
   context: Pick<SoftState, 'newTopicId'>,
 ): Decision<Apis['take-over-schemas']['response']> {
   const { image } = view
   const reply = { isOn: !isUndone }
-  if ((takeoverOf(image) === undefined) === isUndone) return decided([], reply)
-  if (isUndone) return decided([{ type: 'config', resource, key: takeoverKey }], reply)
-  const marks: readonly ConfigRecord[] = [
-    { type: 'config', resource, ...compacted },
-    { type: 'config', resource, key: takeoverKey, value: String(image.offset) },
-  ]
+  if (takeoverOf(image) !== undefined)
+    return decided(isUndone ? [{ type: 'config', resource, key: takeoverKey }] : [], reply)
+  const disabled = rejectIfDisabled(image)
+  if (disabled !== undefined && isUndone) return decided([], reply)
+  if (disabled !== undefined && onlyIfUnused === true) return disabled
+  // An unused registry is disabled by a topic without the mark.
+  const marks: ConfigRecord[] = [{ type: 'config', resource, ...compacted }]
+  if (!isUndone)
+    marks.push({ type: 'config', resource, key: takeoverKey, value: String(image.offset) })
   const partitionCount = schemasTopicOf(image)?.partitions.length
   if (partitionCount === 1) return decided(marks, reply)
   if (partitionCount !== undefined) {

@@ -5,10 +5,7 @@
  */
 import { type NodeId, type Offset } from '../../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../../protocol/core/api/error-code.ts'
-import {
-  localNodePrincipal,
-  type RequestContext,
-} from '../../../protocol/core/api/request-context.ts'
+import { localNodePrincipal } from '../../../protocol/core/api/request-context.ts'
 import { type NodeConfigContext } from '../../../config/effective-config.ts'
 import { type MetadataPublisher } from '../../../cluster/raft/metadata-publisher.ts'
 import { type Lifecycle } from '../../../runtime/lifecycle.ts'
@@ -45,7 +42,7 @@ export interface Target {
 export async function catchUp(
   deps: CatchUpDeps,
   topics: readonly string[],
-  context: RequestContext,
+  context: Caller,
 ): Promise<Rejection | undefined> {
   const target = await fetchTarget(deps, context, 'preferred')
   if (target === undefined || (await awaitImage(deps, target))) return undefined
@@ -78,7 +75,7 @@ async function awaitImage({ metadata, ports }: CatchUpDeps, target: Target): Pro
 export async function whenApplied<T>(
   deps: CatchUpDeps,
   outcome: Outcome<T>,
-  context: RequestContext,
+  context: Caller,
 ): Promise<Outcome<T>> {
   if (outcome.ok) await awaitBrokers(deps, await fetchTarget(deps, context, 'required'))
   return outcome

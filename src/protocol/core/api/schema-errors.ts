@@ -26,7 +26,7 @@ export const schemaErrorNumbers = {
   SCHEMA_IS_REFERENCED: 42206,
   /** The subject name is invalid. */
   INVALID_SUBJECT: 42208,
-  /** The schema registry is not enabled. Enable it with `sluice schema takeover`. */
+  /** Another registry may own the schemas: it wrote `_schemas`, or topics were mirrored or restored without it. See `sluice schema takeover`. */
   SCHEMA_REGISTRY_OFF: 42299,
 } as const
 

@@ -311,7 +311,6 @@ describe.each([false, true])('on a cluster, with registry: %s', (registry) => {
   beforeAll(async () => {
     cluster = await startCluster(1, { settings: { 'iceberg.warehouse.url': 's3://test' } })
     client = cluster.client()
-    await client.admin.schemas.takeOver()
   })
 
   afterAll(async () => cluster.close())

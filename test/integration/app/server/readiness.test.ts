@@ -46,7 +46,6 @@ beforeAll(async () => {
     config: { 'sluice.iceberg.mode': 'bytes' },
   })
   await client.admin.tables.flush(name, { timeoutMs: waitTimeoutMs })
-  await client.admin.schemas.takeOver()
   const body = JSON.stringify({ schema: '"string"' })
   const headers = { 'content-type': 'application/json' }
   const url = `http://${cluster.httpAddress}/subjects/${name}/versions`

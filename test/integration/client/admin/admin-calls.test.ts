@@ -104,7 +104,7 @@ const changes: Readonly<Record<string, Change>> = {
   takeOver: {
     api: 'take-over-schemas',
     perform: async (admin) => admin.schemas.takeOver(),
-    isApplied: async (admin) => (await admin.schemas.list()).length === 0,
+    isApplied: async (admin) => (await admin.listTopics()).some(({ name }) => name === '_schemas'),
   },
   registerSchema: {
     api: 'register-schema',

@@ -156,7 +156,6 @@ test('every destructive call rejects a selector that it would otherwise ignore, 
     { principal: 'User:bob', operation: 'read', resourceType: 'topic', name: topic },
   ])
   await admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 })
-  await admin.schemas.takeOver()
   await admin.schemas.register('s', { text: '"string"' })
   await admin.users.set('ann', 'password')
   await cluster.advance(500)

@@ -124,7 +124,6 @@ test('_schemas must have one partition and stay compacted', async () => {
     failing('INVALID_PARTITIONS', '2 partitions'),
   )
   await admin.deleteTopic('_schemas')
-  await admin.schemas.takeOver()
   await admin.schemas.register('a', recordOf())
   const rejected = failing('INVALID_TOPIC_EXCEPTION', 'stores the schemas')
   await expect(admin.deleteTopic('_schemas')).rejects.toMatchObject(rejected)
@@ -145,7 +144,7 @@ test.each(Array.from({ length: Number(process.env['SCHEMA_SEEDS'] ?? 2) }, (_, s
     await using cluster = await startCluster(3, { seed: `schemas ${seed}` })
     await using client = cluster.client()
     const random = seededRandom(seed)
-    await client.admin.schemas.takeOver()
+    await client.admin.schemas.configure({ compatibility: 'BACKWARD' })
     const texts = new Map<number, string>()
     for (let round = 0; round < 4; round++) {
       await cluster.waitForIsr('_schemas', 3)
@@ -192,7 +191,6 @@ test('of two concurrent registrations that are incompatible with each other, one
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { schemas } = client.admin
-  await schemas.takeOver()
   await schemas.register('a', recordOf())
   const asText = { text: recordOf('x').text.replace('"int","default":0', '"string","default":""') }
   const both = await Promise.allSettled([
@@ -218,9 +216,8 @@ test('a topic with validation accepts tombstones, and its subject’s IDs as soo
   const send = async (value: Uint8Array | string | undefined, partition = 0): Promise<unknown> =>
     producer.send('orders', { value, partition })
   await expect(send(withId(1))).rejects.toMatchObject(
-    failing('INVALID_RECORD', 'sluice schema takeover'),
+    failing('INVALID_RECORD', 'schema ID 1 in record 0'),
   )
-  await admin.schemas.takeOver()
   const other = await admin.schemas.register('other-value', recordOf('other'))
   for (const partition of [0, 1, 2]) {
     const { id } = await admin.schemas.register('orders-value', recordOf(`f${partition}`))

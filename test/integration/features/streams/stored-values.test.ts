@@ -57,7 +57,6 @@ test.each<[string, unknown, Serde<unknown>?]>([
   ],
 ])('%s is refused, and the row and the output stay as they were', async (_, special, value) => {
   await using fixture = await appFixture({ in: 1, out: 1 }, { onError: 'skip' })
-  await fixture.client.admin.schemas.takeOver()
   await fixture.send('in', pairs(0, 2, 1))
   const app = await fixture.run(keeping(special, value))
   expect(await app.store('rows').all()).toMatchObject([{ key: 'k0', value: { at: 0 } }])
@@ -99,7 +98,6 @@ test.each<[string, unknown, Serde<unknown>]>([
   ['an absent optional Protobuf field', undefined, protobuf('optional int32')],
 ])('%s is stored, and is the same after a restart', async (_, special, value) => {
   await using fixture = await appFixture({ in: 1, out: 1 })
-  await fixture.client.admin.schemas.takeOver()
   await fixture.send('in', pairs(1, 2))
   await (await fixture.run(keeping(special, value))).close()
   const app = await fixture.run(keeping(special, value))

@@ -252,7 +252,6 @@ test('a schema table waits for the registry, and takes alternating versions of a
       }),
     })
     await fixture.createTable([[1]], { 'sluice.iceberg.mode': 'schema' })
-    await schemas.takeOver()
     await schemas.register('t-value', record('a'))
     await schemas.register('t-value', record('a', 'b'))
     await schemas.register('shop.Other', record('other'))
@@ -317,7 +316,6 @@ test('an invalid record’s contents reach only a caller with the read ACL', asy
       'sluice.iceberg.mode': 'schema',
       'sluice.iceberg.invalid.records': 'pause',
     })
-    await schemas.takeOver()
     await schemas.register('t-value', { type: 'JSON', text: '{"type":"integer"}' })
     await using producer = fixture.client.producer()
     await producer.send('t', { value: Uint8Array.of(0, 0, 0, 0, 1, ...utf8('"secret"')) })

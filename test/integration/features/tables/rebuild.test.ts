@@ -63,7 +63,6 @@ test('a rebuild keeps the columns although it reads the records in another order
   await withTables(1, async (fixture) => {
     const { schemas, tables } = fixture.admin
     await fixture.createTable([[1], [1]], { 'sluice.iceberg.mode': 'schema' })
-    await schemas.takeOver()
     const text =
       'syntax = "proto3"; message Placed { int32 id = 1; } message Shipped { int32 id = 1; }'
     await schemas.register('events', { type: 'PROTOBUF', text })

@@ -28,7 +28,7 @@ test('a fenced broker reports neither a new topic as unknown nor a new schema re
       code: 'NOT_READY',
     })
     expect(await fixture.request(otherId, 'describe-schema-registry', {})).toMatchObject({
-      code: 'SCHEMA_REGISTRY_OFF',
+      value: { schemaCount: 0 },
     })
   })
 })

@@ -251,14 +251,13 @@ test.each([
   await onCluster(3, run, { isSplit: true })
 })
 
-test('a lagging broker serves the schema registry as soon as the takeover returns', async () => {
+test('a lagging broker registers the first schema of a cluster', async () => {
   const run = async ({ cluster, newClient }: ClusterFixture): Promise<void> => {
     await using client = newClient()
     await using producer = client.producer()
     const topic = client.topic('t', { value: serde.avro('string') })
     await client.admin.createTopic(topic)
     delayMetadata({ cluster }, 1, 600)
-    await client.admin.schemas.takeOver()
     expect(await producer.send(topic, { value: 'x' })).toMatchObject({ offset: 0 })
   }
   await onCluster(1, run, { isSplit: true })

@@ -390,7 +390,7 @@ export type RegistryApi = keyof typeof registryApis
 
 export const schemaApis = {
   ...registryApis,
-  /** Enables the built-in registry, or disables it with `isUndone`. */
+  /** Takes `_schemas` over from another registry, or hands it back with `isUndone`. */
   'take-over-schemas': defineOperation({
     service: 'Schemas',
     handledBy: 'active-controller',
@@ -399,6 +399,8 @@ export const schemaApis = {
     request: shape({
       /** Disables the registry: `_schemas` becomes an ordinary topic. */
       isUndone: flag,
+      /** Fails with `SCHEMA_REGISTRY_OFF` if the schemas may belong to another registry. A broker sets it for the first change. */
+      onlyIfUnused: optional(trueOrAbsent),
     }),
     response: shape({
       /** Whether the registry is enabled. */

@@ -122,7 +122,6 @@ test('a record in flight to a stopping worker goes to another worker at once, wi
 test('a worker that waits for the schema registry holds no records, so they lose no attempt and are not redelivered once done', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await client.admin.schemas.takeOver()
   await client.admin.createTopic('jobs', { partitions: 2 })
   const typed = topic('jobs', { value: serde.avro('string') })
   await client.producer().sendMany(

@@ -87,7 +87,6 @@ test('a record is deduplicated by the time of its send, also if its transaction 
 
 test('a record that its topic rejects fails its send, and does not hold its ID', async () => {
   await onSchedule(1, async ({ client: { admin }, producer }) => {
-    await admin.schemas.takeOver()
     await admin.createTopic('t', { partitions: 1, config: { 'sluice.schema.validation': 'true' } })
     const { id } = await admin.schemas.register('t-value', { text: '"string"' })
     const send = async (schemaId: number) =>

@@ -83,7 +83,6 @@ test.each(causes)(
       async (fixture) => {
         const { client, newClient, sleep } = fixture
         const { admin } = client
-        await admin.schemas.takeOver()
         await admin.createTopic('reports', { config: validating })
         await admin.acls.add([annWrites])
         await using ann = newClient({ clientId: 'User:ann' })
@@ -112,7 +111,6 @@ test.each(causes)(
 
 test('a deleted schema blocks a schedule instead of dead-lettering its occurrences, also after a restart', async () => {
   await onSchedule(1, async ({ client: { admin }, cluster, sleep }) => {
-    await admin.schemas.takeOver()
     await admin.createTopic('reports', { config: validating })
     await admin.schedules.upsert(reports(), 'a', { everyMs: 20_000, value })
     await admin.schemas.delete('reports-value')
@@ -129,7 +127,6 @@ test('a deleted schema blocks a schedule instead of dead-lettering its occurrenc
 
 test('upsert and retry reject a schema ID that the topic would reject', async () => {
   await onSchedule(1, async ({ client: { admin }, producer, sleep }) => {
-    await admin.schemas.takeOver()
     await admin.createTopic('reports', { config: validating, partitions: 1 })
     const raw = Uint8Array.of(0, 0, 0, 0, 1, 0)
     const rejection = {
@@ -153,7 +150,6 @@ test('upsert and retry reject a schema ID that the topic would reject', async ()
 
 test('a schedule reports its last occurrence while that is a dead letter', async () => {
   await onSchedule(1, async ({ client: { admin }, sleep }) => {
-    await admin.schemas.takeOver()
     await admin.createTopic('reports')
     await admin.schedules.upsert(reports(), 'a', { everyMs: 62_500, value })
     await admin.schemas.delete('reports-value')

@@ -314,7 +314,6 @@ test('a schedule writes with the ACLs of its owner, and others need delete permi
 test('the record of a schedule is serialized with the schema of its topic', async () => {
   const typed = topic('jobs', { value: serde.avro<string>('string') })
   await onSchedule(1, async ({ client }) => {
-    await client.admin.schemas.takeOver()
     await client.admin.schedules.upsert(typed, 'a', everySecond)
     const first = await client.consumer({ from: 'earliest' }).subscribe(typed).next()
     expect(first.value).toMatchObject({ value: 'tick' })

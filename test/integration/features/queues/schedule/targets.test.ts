@@ -14,7 +14,6 @@ test('a record with the wrong schema is dead-lettered alone, and the rest of its
   await using client = cluster.client()
   const { admin } = client
   await admin.createTopic('orders', validating)
-  await admin.schemas.takeOver()
   const { id } = await admin.schemas.register('orders-value', recordOf('a'))
   const keys = Array.from({ length: 40 }, (_, index) => String(index))
   const wrong = ['0', '17', '18', '39']
@@ -43,7 +42,7 @@ test('a record without a schema ID, or for the registry’s topic, is rejected o
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('orders', validating)
-  await client.admin.schemas.takeOver()
+  await client.admin.schemas.register('orders-value', recordOf('a'))
   const producer = client.producer()
   await expect(producer.send('orders', { value: 'plain', delayMs: 1000 })).rejects.toThrow(
     'without a schema ID',

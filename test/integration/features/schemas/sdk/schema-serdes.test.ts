@@ -43,7 +43,6 @@ const newOrders = topic('orders', { key: serde.string, value: serde.avro(second)
 async function startWithTopics(...topics: string[]): Promise<TestCluster> {
   const cluster = await startCluster(1)
   const { admin } = cluster.client()
-  await admin.schemas.takeOver()
   for (const name of ['orders', ...topics]) await admin.createTopic(name, { partitions: 1 })
   return cluster
 }

@@ -25,7 +25,7 @@ async function runSteps(
 ): Promise<void> {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  await (isOn ? client.admin.schemas.takeOver() : client.admin.listTopics())
+  await (isOn ? client.admin.listTopics() : client.admin.createTopic('_schemas', { partitions: 1 }))
   const view = client.connection()
   const context: Pick<RegistryAccess, 'request'> = {
     request: async (api, request) =>
@@ -66,7 +66,7 @@ const [first, second] = [schemaOf('a'), schemaOf('a', 'b')]
 const asText = { schema: first.schema.replace('"int","default":0', '"string","default":""') }
 const none = undefined
 
-test('before the takeover, a response says how to enable the registry', async () => {
+test('while another registry owns _schemas, a response says how to take it over', async () => {
   await runSteps([['GET /subjects', none, /^422 42299 .*sluice schema takeover$/]], { isOn: false })
 })
 

@@ -68,7 +68,7 @@ async function populate(fixture: TieredFixture): Promise<void> {
     partitions: 1,
     config: { 'cleanup.policy': 'compact' },
   })
-  await admin.schemas.takeOver()
+  await admin.schemas.register('other-value', { text: '"string"' })
   await fixture.send(0, 3)
   await admin.groups.resetOffsets('app', { offset: 2 }, { topic: 't' })
   await work(fixture, 'jobs', 'work')
@@ -288,6 +288,7 @@ test('expiry keeps the last restore point of each missing topic, whose copy is e
     await admin.createTopic('other', { assignments: [[1]] })
     await admin.alterConfig(cluster, { 'backup.retention.ms': '0' })
     await fixture.send(0, 5)
+    await fixture.client.producer().send('other', { value: 'restored' })
     await enableBackups(fixture)
     await nextPoint(fixture)
     on.cluster.stop(fixture.node(4), 'kill')
@@ -334,6 +335,10 @@ test('expiry keeps the last restore point of each missing topic, whose copy is e
     )
     expect(gaps.map(({ names }) => names)).toEqual([['t'], ['young']])
     expect(await admin.listTopics()).toMatchObject([{ name: 'other' }])
+    // A registry that the restore point lacks must not assign the IDs of restored records again.
+    await expect(admin.schemas.register('a', { text: '"int"' })).rejects.toThrow(
+      'or restored records',
+    )
   })
 })
 

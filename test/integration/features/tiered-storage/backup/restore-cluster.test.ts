@@ -89,7 +89,6 @@ beforeAll(async () => {
       { type: 'group', name: 'work' },
       { 'share.auto.offset.reset': 'earliest' },
     )
-    await admin.schemas.takeOver()
     await admin.schemas.register('orders-value', { text: '"string"' })
     await admin.schedules.upsert(
       reminders,

@@ -25,7 +25,6 @@ async function createBackup(): Promise<Uint8Array> {
   let copy: Uint8Array = new Uint8Array()
   await withTieredCluster(1, async (fixture) => {
     const { schemas } = fixture.admin
-    await schemas.takeOver()
     await schemas.configure({ compatibility: 'FULL' })
     for (const [index, subject] of ['a', 'a', 'soft', 'gone'].entries())
       await schemas.register(subject, recordOf(`f${index}`))
@@ -122,7 +121,6 @@ test('a schema of the maximum size is restored', async () => {
   const text = JSON.stringify({ type: 'enum', name: 'E', symbols: ['A'], doc: '"'.repeat(490_000) })
   let large = copy
   await withTieredCluster(1, async (fixture) => {
-    await fixture.admin.schemas.takeOver()
     await fixture.admin.schemas.register('large', { text })
     await fixture.on.sleep(1000)
     large = uploaded(fixture)
@@ -141,7 +139,6 @@ test('the schema backup stays current through store faults and a failover, and n
       const versionCount = (): number =>
         decodeRegistrySnapshot(uploaded(fixture)).records.filter(({ type }) => type === 'version')
           .length
-      await schemas.takeOver()
       fixture.store.faults = () => 'refused'
       await schemas.register('a', recordOf('one'))
       await fixture.on.sleep(1000)

@@ -53,7 +53,6 @@ test('verify names any corrupt object, and a broker replaces a corrupt schema ba
     await admin.createPartitions('t', 2)
     await fixture.send(0, 3)
     await admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 't' })
-    await admin.schemas.takeOver()
     await register('a')
     await fixture.on.sleep(1000)
     await admin.deleteTopic('t')

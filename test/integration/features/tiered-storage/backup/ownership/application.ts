@@ -96,7 +96,6 @@ export async function runApplication(fixture: TieredFixture): Promise<void> {
     config: connectorTopicConfigs,
   })
   await admin.createTopic(ledgerTopic('outbox'), { partitions: 1, config: ledgerTopicConfigs })
-  await admin.schemas.takeOver()
   await admin.schemas.register('reminders-value', { text: '"string"' })
   await admin.schedules.upsert(text('reminders'), 'hourly', { everyMs: 3_600_000, value: 'tick' })
   await using producer = client.producer({ transactionalId: 'shop' })
