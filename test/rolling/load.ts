@@ -26,6 +26,8 @@ export interface ProgramStart {
   readonly topic: string
   /** The number of programs that share the topic's write rate. Default 1. */
   readonly writerCount?: number
+  /** Leaves the guarantee of Streams to the SDK, whose default was at-least-once up to 0.5.0. */
+  readonly hasDefaultGuarantee?: true
   /** The incarnation, which distinguishes the program's records from those of an earlier process with the same name. */
   readonly life: number
   /** The directory for the state stores of Streams applications. */
@@ -62,7 +64,7 @@ export class Load {
   }
 
   /** Starts a program, which is idle until it is given jobs. */
-  async start(of: Pick<ProgramStart, 'name' | 'root' | 'client' | 'writerCount'>): Promise<void> {
+  async start(of: Omit<ProgramStart, 'topic' | 'life' | 'dir'>): Promise<void> {
     const start: ProgramStart = { ...of, topic: loadTopic, life: this.#incarnation, dir: this.#dir }
     const child = fork(new URL('program.ts', import.meta.url), [JSON.stringify(start)], {
       env,

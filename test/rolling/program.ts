@@ -103,7 +103,7 @@ async function commit(): Promise<void> {
   }
 }
 
-/** Counts the records of each key with exactly-once semantics, and checks the counts as they grow. */
+/** Counts the records of each key, and checks the counts as they grow. */
 async function stream(): Promise<void> {
   const counts = `${name}-counts`
   await client.admin.createTopic(counts, { partitions: 1, ifNotExists: true })
@@ -117,7 +117,7 @@ async function stream(): Promise<void> {
     .to(topic(counts, texts))
   const app = new StreamsApp(client, builder.build(), {
     applicationId: `${name}-app`,
-    guarantee: 'exactly-once',
+    ...(start.hasDefaultGuarantee === undefined && { guarantee: 'exactly-once' }),
     commitIntervalMs: 500,
     stateDir: join(start.dir, name),
   })

@@ -1,14 +1,16 @@
 /**
  * The rolling upgrade scenario. A cluster of an older release is upgraded node by node, rolled back and upgraded again,
  * while programs of all versions run. Then its features are upgraded, and so are the programs. The scenario rejects at
- * the first failure.
+ * the first failure. A second scenario follows the changelog's upgrade steps on a cluster with SASL.
  */
 import assert from 'node:assert/strict'
+import { readFile, writeFile } from 'node:fs/promises'
+import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { type Client } from '../../src/app/sdk/client.ts'
 import { metadataVersionMax } from '../../src/cluster/metadata/core/features.ts'
 import { SluiceError } from '../../src/client/errors.ts'
 import { until } from '../chaos/until.ts'
-import { allJobs, loadTopic } from './load.ts'
+import { allJobs, type Job, loadTopic } from './load.ts'
 import { nextNode } from './orders.ts'
 import { type Build, commandOf, thisBuild } from './releases.ts'
 import { waitForHealthy, onCluster, type RollingFixture } from './fixture.ts'
@@ -25,6 +27,24 @@ export interface UpgradeScenario {
 }
 
 type Scenario = UpgradeScenario & RollingFixture
+type RollScenario = Pick<UpgradeScenario, 'order' | 'report'> & RollingFixture
+
+interface RolledNode {
+  readonly dir: string
+  readonly isFirst: boolean
+}
+
+const shop = { username: 'shop', password: 'shop-secret' }
+const renamed = { from: 'http.plaintext.login.enable', to: 'http.plaintext.auth.enable' }
+const authorizer = [
+  'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users=User:admin',
+]
+/** The changelog's ACLs for a Streams application and a queue. */
+const newAcls = [
+  '--operation write --transactional-id shop-app- --prefixed',
+  `--operation create --operation write --topic ${loadTopic}.shop-workers.dead`,
+]
 
 const timeoutMs = 60_000
 const newest = { 'metadata.version': metadataVersionMax }
@@ -86,15 +106,91 @@ async function steps(scenario: Scenario): Promise<number> {
 }
 
 /**
+ * Follows the numbered upgrade steps of the changelog, in their order. Returns the number of records, each of which was
+ * completed as a job and counted, and the `security.exceptions` line that the first node asked for.
+ */
+export async function followUpgradeSteps(
+  from: Build,
+  { hasAcls }: { readonly hasAcls: boolean },
+): Promise<{ readonly recordCount: number; readonly exceptions: string | undefined }> {
+  const saslSettings = [`${renamed.from}=true`, ...(hasAcls ? authorizer : [])]
+  return onCluster({ build: from, isSplit: false, saslSettings }, async (fixture) => {
+    const { cluster, client, load, credentials } = fixture
+    const { bootstrap, nodes } = await cluster.status()
+    const sluice = async (line: string): Promise<string> =>
+      commandOf(thisBuild, [...line.split(' '), '--bootstrap', bootstrap, ...credentials])
+    const runProgram = async ({ root }: Build, jobs: readonly Job[]): Promise<void> => {
+      const options = { bootstrap, sasl: shop }
+      await load.start({ name: shop.username, root, client: options, hasDefaultGuarantee: true })
+      load.begin(shop.username, jobs)
+      await load.waitForProgress()
+    }
+    await client.admin.createTopic(loadTopic, { partitions: 3, replicationFactor: 3 })
+    await client.admin.users.set(shop.username, shop.password)
+    if (hasAcls) await grantAsBefore(client)
+    await runProgram(from, allJobs)
+
+    for (const { dir } of nodes)
+      await editConfig(dir, (text) => text.replace(renamed.from, renamed.to))
+    let exceptions: string | undefined
+    const start = async (node: RolledNode, startNode: () => Promise<unknown>): Promise<void> => {
+      if (node.isFirst) {
+        const refusal = await startNode().then(() => undefined, String)
+        if (refusal === undefined) return
+        exceptions = /security\.exceptions=[\w,-]+/.exec(refusal)?.[0]
+        assert(exceptions !== undefined, refusal)
+      }
+      await editConfig(node.dir, (text) => `${text}\n${exceptions ?? ''}\n`)
+      await startNode()
+    }
+    await roll({ ...fixture, order: 'nnN', report: () => undefined }, { to: thisBuild, start })
+    for (const line of hasAcls ? newAcls : []) await sluice(`acl add --principal User:shop ${line}`)
+
+    // The upgraded program inherits a backlog of jobs and uncounted records.
+    await load.finish()
+    await runProgram(from, ['write'])
+    await load.finish()
+    await runProgram(thisBuild, allJobs)
+
+    assert.partialDeepStrictEqual(JSON.parse(await sluice('features upgrade --json')), newest)
+    await load.waitForProgress()
+    return { recordCount: await load.finish(), exceptions }
+  })
+}
+
+/** What the program needs on 0.5.0: no transactional ID, and no dead-letter topic. */
+async function grantAsBefore({ admin }: Client): Promise<void> {
+  const principal = `User:${shop.username}`
+  const own = {
+    principal,
+    name: `${shop.username}-`,
+    patternType: 'prefixed',
+    operation: 'all',
+  } as const
+  await admin.acls.add([
+    { principal, resourceType: 'topic', name: loadTopic, operation: 'read' },
+    { principal, resourceType: 'topic', name: loadTopic, operation: 'write' },
+    { ...own, resourceType: 'topic' },
+    { ...own, resourceType: 'group' },
+  ])
+}
+
+async function editConfig(dir: string, edit: (text: string) => string): Promise<void> {
+  await writeFile(configFileOf(dir), edit(await readFile(configFileOf(dir), 'utf8')))
+}
+
+/**
  * Restarts each node with the build `to`. With `killsFirst`, the first node is killed, so that the other version has to
  * recover its logs.
  */
 async function roll(
-  scenario: Scenario,
+  scenario: RollScenario,
   options: {
     readonly to: Build
     readonly killsFirst?: true
     readonly triesToRaise?: boolean
+    /** Does what an operator has to do around the start of a node. */
+    readonly start?: (node: RolledNode, startNode: () => Promise<unknown>) => Promise<void>
   },
 ): Promise<void> {
   const { order, dir, cluster, client, load, report } = scenario
@@ -111,7 +207,9 @@ async function roll(
     else await cluster.stop(node.id)
     if (isLastOldNode)
       await expectRaiseRejected(scenario, node.id, await activeController(client, node.id))
-    await commandOf(options.to, ['cluster', 'start', String(node.id), '--dir', dir])
+    const startNode = async (): Promise<unknown> =>
+      commandOf(options.to, ['cluster', 'start', String(node.id), '--dir', dir])
+    await (options.start?.({ dir: node.dir, isFirst: done.length === 0 }, startNode) ?? startNode())
     await waitForHealthy(cluster, client)
     await load.waitForProgress()
     done.push(node.id)
@@ -138,7 +236,7 @@ async function activeController({ admin }: Client, stoppedId?: number): Promise<
 }
 
 /** The command must name the old node even when that node is the bootstrap server, and knows of no newer level. */
-async function expectCommandRejected({ cluster }: Scenario, oldId: number): Promise<void> {
+async function expectCommandRejected({ cluster }: RollScenario, oldId: number): Promise<void> {
   const { nodes, bootstrap } = await cluster.status()
   const address = nodes.find(({ id }) => id === oldId)?.grpc ?? bootstrap
   await assert.rejects(
@@ -152,7 +250,7 @@ async function expectCommandRejected({ cluster }: Scenario, oldId: number): Prom
  * names that node. An old controller does not know the level.
  */
 async function expectRaiseRejected(
-  { client, report }: Scenario,
+  { client, report }: RollScenario,
   oldId: number,
   activeId: number,
 ): Promise<void> {
