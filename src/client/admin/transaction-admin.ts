@@ -63,15 +63,23 @@ export class TransactionAdmin {
     throw errorOfRejection({ ok: false, ...(error ?? { code, message: transactionalId }) })
   }
 
-  /** Aborts an open transaction; false when none was open. Its producer gets an error and can start a new one. */
-  async abort(transactionalId: string, options: CallOptions = {}): Promise<boolean> {
-    checkSelector('transactions.abort', options)
-    const { wasOpen } = await this.#request(
-      transactionalId,
-      'abort-transaction',
-      { transactionalId },
-      options,
-    )
+  /**
+   * Aborts an open transaction; false when none was open. Its producer gets an error and can start a new one. With
+   * `expected`, a result of `describe`, it aborts only that transaction, and not one that has begun since.
+   */
+  async abort(
+    transactionalId: string,
+    options: CallOptions & { readonly expected?: DescribedTransaction } = {},
+  ): Promise<boolean> {
+    checkSelector('transactions.abort', options, ['expected'])
+    const { expected } = options
+    const identity = expected && {
+      producerId: expected.producerId,
+      producerEpoch: expected.producerEpoch,
+      startedAtMs: expected.startedAtMs ?? -1,
+    }
+    const request = { transactionalId, ...(identity && { expected: identity }) }
+    const { wasOpen } = await this.#request(transactionalId, 'abort-transaction', request, options)
     return wasOpen
   }
 

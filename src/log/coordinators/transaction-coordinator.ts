@@ -155,12 +155,12 @@ export class TransactionCoordinator {
       )
       return { ok: true, value: { transactions } }
     },
-    'abort-transaction': async ({ transactionalId }, context) => {
+    'abort-transaction': async ({ transactionalId, expected }, context) => {
       await this.#completer.waitForPipeline(transactionalId, context.deadlineAtMs)
       const outcome = await this.#execute(transactionalId, context, (machine, nowMs) =>
         this.#completer.hasPipelinedMarker(transactionalId)
           ? concurrentTransactions(transactionalId)
-          : machine.decideAbort(transactionalId, nowMs),
+          : machine.decideAbort(transactionalId, nowMs, expected),
       )
       if (outcome.ok && outcome.value)
         this.#recordAbort(transactionalId, `an operator (${context.clientId}) aborted it`)

@@ -307,7 +307,17 @@ export const abortTransaction = defineOperation({
   service: 'Transactions',
   handledBy: 'transaction-coordinator',
   /** Aborts a transaction on behalf of an operator. Its producer can start a new one. */
-  request: shape({ transactionalId: text }),
+  request: shape({
+    transactionalId: text,
+    /** Aborts only this transaction. A later one of the same transactional ID counts as not open. */
+    expected: optional(
+      shape({
+        ...producerIdentity.fields,
+        /** The start time in ms since the Unix epoch. Some producers keep their epoch from one transaction to the next. */
+        startedAtMs: integer,
+      }),
+    ),
+  }),
   /** `wasOpen` is false if there was no transaction to abort. */
   response: shape({
     /** Whether a transaction was open. */

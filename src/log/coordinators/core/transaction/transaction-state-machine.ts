@@ -262,11 +262,19 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
   }
 
   /**
-   * Aborts an open transaction at an operator's request, and bumps the producer epoch. Returns false if none is open.
+   * Aborts an open transaction at an operator's request, and bumps the producer epoch. Returns false if none is open,
+   * or another than the `expected` one.
    */
-  decideAbort(transactionalId: string, nowMs: number): TransactionDecision<boolean> {
+  decideAbort(
+    transactionalId: string,
+    nowMs: number,
+    expected?: ProducerIdentity & { readonly startedAtMs: number },
+  ): TransactionDecision<boolean> {
     const known = this.#transactions.get(transactionalId)
     if (known === undefined || !isOpen(known)) return decided([], false)
+    const identifying = ['producerId', 'producerEpoch', 'startedAtMs'] as const
+    if (expected !== undefined && identifying.some((name) => known[name] !== expected[name]))
+      return decided([], false)
     const value = prepareEnd(known, { isCommit: false, epoch: 'fence', nowMs })
     return this.#decided([{ transactionalId, value }], true)
   }
