@@ -32,6 +32,8 @@ export interface ApiRequest<E extends EndpointName> {
   readonly name?: string
   readonly input?: EndpointRequest<E>
   readonly dryRun?: boolean
+  /** The dry run that a change confirms. `repeat` requests the outcome of an earlier confirmation. */
+  readonly confirms?: { readonly previewId: string; readonly repeat: boolean }
   readonly signal?: AbortSignal
   /** The longest wait for the response, or for the next event of a stream. Default: 30 s, or 5 min for a change. */
   readonly timeoutMs?: number
@@ -154,9 +156,9 @@ async function send<E extends EndpointName>(
   endpoint: E,
   request: ApiRequest<E>,
 ): Promise<Response> {
-  const { name = '', input: requested = {}, dryRun = false } = request
+  const { name = '', input: requested = {}, dryRun = false, confirms = {} } = request
   const [method = '', path = ''] = endpoint.split(' ')
-  const parameters = method === 'GET' ? Object.entries(requested) : dryRun ? [['dryRun', true]] : []
+  const parameters = Object.entries(method === 'GET' ? requested : dryRun ? { dryRun } : confirms)
   const query = new URLSearchParams(parameters.map((pair) => pair.map(String)))
   const filledPath = path.replace(/\{(\w+)\}/, (_, parameter: string) => {
     if (/^\w[\w.-]*$/.test(name)) return name

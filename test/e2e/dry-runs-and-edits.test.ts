@@ -128,10 +128,12 @@ const changes: Readonly<Record<ChangeName, readonly [name: string, input?: objec
   'DELETE /tables/{table}': ['disabled'],
   'PATCH /subjects': ['', { compatibility: 'NONE' }],
   'PATCH /subjects/{subject}': ['typed-value', { compatibility: 'NONE' }],
+  'DELETE /subjects/{subject}': ['typed-value'],
   'POST /subjects/{subject}/versions': ['new-value', { type: 'AVRO', schema: '"int"' }],
   'POST /topics/{topic}/queue/retry': ['gone', { all: true }],
   'POST /topics/{topic}/queue/delete': ['gone', { all: true }],
   'PUT /topics/{topic}/schedules': ['jobs', { name: 'new', ...yearly }],
+  'PATCH /topics/{topic}/schedules': ['jobs', { name: 'active', everyMs: 5000 }],
   'POST /topics/{topic}/schedules/pause': ['jobs', { name: 'active' }],
   'POST /topics/{topic}/schedules/resume': ['jobs', { name: 'paused' }],
   'POST /topics/{topic}/schedules/run': ['jobs', { name: 'active' }],
@@ -221,6 +223,9 @@ const dryRuns: Readonly<Record<string, () => Promise<unknown>>> = {
     client.admin.groups.resetOffsets('billing', 'latest', { topic: 'jobs', dryRun: true }),
   'queues.purge': async () =>
     client.admin.queues.purge('jobs', { group: 'workers', scheduled: true, dryRun: true }),
+  'queues.retryJob': async () =>
+    client.admin.queues.retryJob('jobs', delayedJob.id, { group: 'workers', ...preview }),
+  'deadLetters.retry': async () => client.admin.deadLetters.retry('gone', preview),
   'schedules.upsert': async () => client.admin.schedules.upsert(draft, 'new', yearly, preview),
   'schedules.pause': async () => client.admin.schedules.pause('jobs', 'active', preview),
   'schedules.resume': async () => client.admin.schedules.resume('jobs', 'paused', preview),

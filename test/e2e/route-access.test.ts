@@ -90,6 +90,7 @@ const bodies: Partial<Record<EndpointName, object>> = {
   'POST /topics/{topic}/queue/retry': { all: true },
   'POST /topics/{topic}/queue/delete': { all: true },
   'PUT /topics/{topic}/schedules': { name: 'a', everyMs: 60_000, value: '"x"' },
+  'PATCH /topics/{topic}/schedules': { name: 'a' },
   'POST /topics/{topic}/schedules/pause': { name: 'a' },
   'POST /topics/{topic}/schedules/resume': { name: 'a' },
   'POST /topics/{topic}/schedules/run': { name: 'a' },

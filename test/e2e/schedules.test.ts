@@ -95,7 +95,7 @@ test.runIf(hasBrowser)(
     await page.goto(`http://${running.status.nodes[0]?.http}/#/schedules`)
     const dialog = page.getByRole('dialog')
     await page.getByRole('button', { name: 'Set schedule' }).click()
-    const fields = { Topic: 'jobs', Name: 'ping', Interval: '7200', Value: 'pong', Maximum: '2' }
+    const fields = { Topic: 'jobs', Name: 'ping', Interval: '2h', Value: 'pong', Maximum: '2' }
     for (const [label, value] of Object.entries(fields))
       await dialog.getByLabel(new RegExp(`^${label}`)).fill(value)
     await dialog.getByRole('button', { name: 'Set schedule' }).click()
@@ -158,7 +158,7 @@ test.runIf(hasBrowser)(
       .getByRole('table', { name: 'Share groups' })
       .getByRole('link', { name: 'images' })
       .click()
-    await confirm('Set limits', { Concurrency: '5', Rate: '10', 'Period in': '60000' })
+    await confirm('Set limits', { Concurrency: '5', Rate: '10', 'Period:': '1 min' })
     await page.getByText('10 per 1 min').waitFor()
     await confirm('Pause queue')
     await page.getByText('This queue is paused').waitFor()

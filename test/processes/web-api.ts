@@ -12,6 +12,8 @@ interface CallOptions<E extends EndpointName> {
   readonly name?: string
   readonly input?: EndpointRequest<E>
   readonly dryRun?: true
+  /** The query of a change that confirms a dry run. */
+  readonly confirms?: { readonly previewId: string; readonly repeat?: true }
 }
 
 export class WebApi {
@@ -69,10 +71,12 @@ export class WebApi {
 
   async #send<E extends EndpointName>(
     endpoint: E,
-    { name = '', input, dryRun }: CallOptions<E>,
+    { name = '', input, dryRun, confirms }: CallOptions<E>,
   ): Promise<Response> {
     const [method = '', path = ''] = endpoint.split(' ')
-    const parameters = Object.entries((method === 'GET' ? input : dryRun && { dryRun }) ?? {})
+    const parameters = Object.entries(
+      (method === 'GET' ? input : dryRun ? { dryRun } : confirms) ?? {},
+    )
     const query = new URLSearchParams(
       parameters.map(([key, value]): [string, string] => [
         key,

@@ -4,6 +4,7 @@ import { type DescribeResourcesResponse } from '../../protocol/core/api/describe
 import {
   affectsRetention,
   type ConfigEdit,
+  type RetentionCut,
   retentionCuts,
   type StoredConfigs,
 } from '../../config/retention-cuts.ts'
@@ -26,6 +27,17 @@ export async function previewRecordLosses(
   edit: ConfigEdit,
   timeoutMs = 15_000,
 ): Promise<readonly string[]> {
+  return describeRecordLosses(
+    await findRecordLosses(client, await findRetentionCuts(client, edit, timeoutMs)),
+  )
+}
+
+/** Returns the limits that the change lowers, whether or not a record exceeds them now. */
+export async function findRetentionCuts(
+  client: AdminClient,
+  edit: ConfigEdit,
+  timeoutMs = 15_000,
+): Promise<readonly RetentionCut[]> {
   if (!affectsRetention(edit)) return []
   const cluster = client.connection()
   const deadline = deadlineOf(cluster.ports.clock, {}, timeoutMs)
@@ -39,8 +51,7 @@ export async function previewRecordLosses(
       change.value === undefined ? undefined : checkConfig(resource, change.key, change.value)
     return checked?.ok === true ? { ...change, value: checked.value } : change
   })
-  const cuts = retentionCuts([{ resource, changes }], await readStored(client, resource, deadline))
-  return describeRecordLosses(await findRecordLosses(client, cuts))
+  return retentionCuts([{ resource, changes }], await readStored(client, resource, deadline))
 }
 
 async function readStored(

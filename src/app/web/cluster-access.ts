@@ -9,6 +9,7 @@ import { type ApiName, type Apis, operationOf } from '../../protocol/core/api/ap
 import { type Outcome, reject } from '../../protocol/core/api/error-code.ts'
 import { rejectUnservedApi } from '../../protocol/core/api/unserved-api.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
+import { type ConfigView } from '../../cluster/controller/core/feature-rules.ts'
 import { addressText } from '../../client/core/address.ts'
 import { clusterName, type ResourceType } from '../../protocol/core/security/acl.ts'
 import { HttpError, type WebCaller, type WebRequest } from '../../protocol/http/routes.ts'
@@ -78,7 +79,9 @@ export class WebContext {
       probe: async (...call: Parameters<Transport['probe']>) => ports.transport.probe(...call),
       connect,
     }
-    this.transport = localTransport(this.listen, { transport, clock: ports.clock })
+    const authorizesScheduled = this.hooks.beforeRequest?.produce !== undefined
+    const { clock } = ports
+    this.transport = localTransport(this.listen, { transport, clock }, { authorizesScheduled })
     this.leaders = partitionLeaders({ ...ports, transport })(this.listen)
   }
 
@@ -91,6 +94,13 @@ export class WebContext {
     const service = new Service(this)
     this.#services.set(Service, service)
     return service
+  }
+
+  /** This node's metadata and settings, for a preview by the rules of the controller or a leader. Not filtered by ACLs. */
+  configView(): ConfigView {
+    const { node, settings } = this.started
+    const nodeConfig = { nodeId: this.listen.nodeId, settings }
+    return { image: node.internals().metadata.current(), nodeConfig }
   }
 
   async close(): Promise<void> {

@@ -5,9 +5,10 @@
  */
 import { type NodeId } from '../../base/id.ts'
 import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
+import { type TopicConfig } from '../../config/settings/topic-settings.ts'
 import { type ApiName, type Apis } from '../../protocol/core/api/apis.ts'
 import { type DescribedGroup } from '../../protocol/core/api/consumer-groups.ts'
-import { type Outcome } from '../../protocol/core/api/error-code.ts'
+import { type Outcome, type Rejection } from '../../protocol/core/api/error-code.ts'
 import { type GroupView } from '../../protocol/http/core/views.ts'
 import { type ThreadCodecs, type ThreadSchemas } from './records/thread-codecs.ts'
 import { type ClusterStatus } from './status/cluster-status.ts'
@@ -68,6 +69,11 @@ export interface SchemaHooks<Access> {
     id: number,
     timeoutMs?: number,
   ) => Promise<Outcome<{ readonly source: string; readonly textLength: number }>>
+  /** Applies the registry's part of a topic's write policy to an uncompressed batch, for a dry run. */
+  readonly rejectWrite: (
+    access: Access,
+    write: { readonly topic: string; readonly config: TopicConfig; readonly batch: Uint8Array },
+  ) => Promise<Rejection | undefined>
   /** Called in a record thread, for each request. */
   readonly threadCodecs: (schemas: ThreadSchemas) => Promise<ThreadCodecs>
 }

@@ -24,7 +24,7 @@ import { type ScheduledBacklog, type ShareGroups, type ShareOffset } from '../cl
 import { type Topic, topicNamed, topicsById } from '../group/topics-by-id.ts'
 import { byTopic } from '../group/consumer-protocol.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
-import { consumerLag } from '../../log/coordinators/core/lag.ts'
+import { consumerLag, lagsOnAllPartitions } from '../../log/coordinators/core/lag.ts'
 import { type Outcome } from '../../protocol/core/api/error-code.ts'
 
 /** A group's progress in one partition. */
@@ -82,7 +82,10 @@ export interface GroupDetail {
   readonly protocol: string
   /** The current members. */
   readonly members: readonly GroupMember[]
-  /** Progress in each partition that is assigned or has a committed offset, sorted by topic and partition. */
+  /**
+   * Progress in each partition that is assigned or has a committed offset, sorted by topic and partition. A group whose
+   * consumers have stopped also has the other partitions of its topics.
+   */
   readonly partitions: readonly GroupProgress[]
   /**
    * For a share group: delayed jobs and jobs in a backoff of over a minute, by topic. They count toward no partition's
@@ -185,7 +188,13 @@ export class GroupAdmin {
     )
     const share = this.#sharesFor(described.type)
     const committed = await this.#committed({ group, share }, topics, deadline)
-    const topicPartitions = new Map<string, TopicPartition>([...owners, ...committed])
+    const wholeTopics = lagsOnAllPartitions(described)
+      ? byTopic([...committed.values()]).keys()
+      : []
+    const unowned = [...wholeTopics]
+      .flatMap((topic) => selectPartitions([...topics.values()], [], { topic }))
+      .map((entry) => [keyOf(entry), entry] as const)
+    const topicPartitions = new Map<string, TopicPartition>([...owners, ...unowned, ...committed])
     const partitions = await this.#progress([...topicPartitions.values()], options, (entry) => {
       const memberId = share ? undefined : owners.get(keyOf(entry))?.memberId
       const { metadata: _, ...progress } = committed.get(keyOf(entry)) ?? {}

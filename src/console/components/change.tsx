@@ -1,8 +1,9 @@
 /**
  * The dialog through which the console makes every change. It first requests a dry run, shows the effect and the
- * equivalent CLI command, and only then enables the confirm button.
+ * equivalent CLI command, and only then enables the confirm button. The confirmation names that dry run, so the node
+ * applies it at most once, and only to the target that was shown.
  */
-import { signal, useSignal } from '@preact/signals'
+import { type Signal, signal, useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import type { ChangeName } from '../../protocol/http/core/endpoints.ts'
@@ -10,21 +11,9 @@ import type { ChangeView } from '../../protocol/http/core/views.ts'
 import { apiErrorOf, callApi, node, type ApiRequest } from '../api.ts'
 import { changeCount } from '../use-query.ts'
 import { dateTime, escapeControls, offset } from '../format.ts'
+import { type Field, readValues, shownFields, type Values, withLabels } from '../fields.ts'
 import { Copy, Note, Message } from './basics.tsx'
 import { Table } from './table.tsx'
-
-export interface Field {
-  readonly label: string
-  readonly value?: string
-  readonly hint?: string
-  readonly is?: 'number' | 'lines' | 'password'
-  readonly options?: readonly string[]
-  /** The labels of options whose value is not readable. */
-  readonly names?: Readonly<Record<string, string>>
-  readonly isNeeded?: true | ((values: Values) => boolean)
-  /** A hidden field keeps its value. */
-  readonly isShown?: (values: Values) => boolean
-}
 
 /** The field of a retry that chooses who receives the records. */
 export const retryAudience: Field = {
@@ -33,15 +22,16 @@ export const retryAudience: Field = {
   names: { failed: 'Only the group that failed', all: 'Every group that reads the topic' },
 }
 
-type Values<N extends string = string> = Readonly<Record<N, string>>
-
 export interface Change<E extends ChangeName = ChangeName, N extends string = string> {
   /** Also the label of the confirm button. */
   readonly title: string
   readonly endpoint: E
   readonly fields?: Readonly<Record<N, Field>>
-  /** Builds the request. May throw an `Error` that describes invalid values. */
-  readonly request: (values: Values<N>) => ApiRequest<E>
+  /**
+   * Builds the request. A form that starts with stored values sends only the edited ones, so that it keeps what others
+   * have changed since. May throw an `Error` that describes invalid values.
+   */
+  readonly request: (values: Values<N>, isEdited: (name: N) => boolean) => ApiRequest<E>
   readonly isDangerous?: true
   /** Text that the user must type to confirm the change. */
   readonly confirmText?: string
@@ -55,6 +45,16 @@ interface Preview {
   readonly change?: ChangeView
   readonly error?: string
 }
+
+/** A confirmation that failed. */
+interface Failure {
+  readonly message: string
+  /** Set if the response was lost. The preview then stays, and the next press requests the outcome. */
+  readonly lostPreviewId?: string
+}
+
+const lostResponse =
+  'The node did not respond, so the change may have been applied. Press the button again to find out: it is not applied twice.'
 
 const open = signal<Change | undefined>(undefined)
 const done = signal('')
@@ -106,6 +106,15 @@ export function Changes(): VNode {
       clearTimeout(timer)
     }
   }, [done.value])
+  useEffect(() => {
+    const close = (): void => {
+      open.value = undefined
+    }
+    addEventListener('popstate', close)
+    return () => {
+      removeEventListener('popstate', close)
+    }
+  }, [])
   return (
     <>
       {open.value !== undefined && <Dialog key={open.value} change={open.value} />}
@@ -121,31 +130,15 @@ function Dialog({ change }: { readonly change: Change }): VNode {
   const dialog = useRef<HTMLDialogElement>(null)
   const values = useSignal(initialValues(fields))
   const confirmation = useSignal('')
-  const isBusy = useSignal(false)
   const preview = usePreview(change, values.value)
+  const { change: shown } = preview.value?.values === values.value ? preview.value : {}
+  const { isBusy, failure, confirm } = useConfirmation(change, values)
   const confirmText = change.confirmText ?? preview.value?.change?.confirmText ?? ''
   useEffect(() => dialog.current?.showModal(), [])
-  const isReady =
-    preview.value?.values === values.value &&
-    preview.value.change !== undefined &&
-    ['', confirmation.value].includes(confirmText) &&
-    !isBusy.value
+  const isReady = shown !== undefined && ['', confirmation.value].includes(confirmText) && !isBusy
   const submit = (event: Event): void => {
     event.preventDefault()
-    if (!isReady) return
-    isBusy.value = true
-    callApi(change.endpoint, confirmed(change.request(values.value), preview.value?.change)).then(
-      ({ records: [first] = [] }) => {
-        done.value = `${escapeControls(title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
-        dialog.current?.close()
-        if (change.next !== undefined) location.hash = change.next(values.value)
-        changeCount.value += 1
-      },
-      (cause: unknown) => {
-        isBusy.value = false
-        preview.value = { ...preview.value, values: values.value, error: apiErrorOf(cause).message }
-      },
-    )
+    if (isReady) confirm(shown, () => dialog.current?.close())
   }
   return (
     <dialog ref={dialog} aria-labelledby="change-title" onClose={() => (open.value = undefined)}>
@@ -161,6 +154,11 @@ function Dialog({ change }: { readonly change: Change }): VNode {
         ))}
         <div aria-live="polite">
           {preview.value !== undefined && <PreviewPanel preview={preview.value} />}
+          {failure !== undefined && failure.message !== preview.value?.error && (
+            <Note tone="bad">
+              <Message text={failure.message} />
+            </Note>
+          )}
         </div>
         {confirmText !== '' && (
           <Input
@@ -186,20 +184,47 @@ function Dialog({ change }: { readonly change: Change }): VNode {
   )
 }
 
-/** Limits a change to what its preview showed. */
-function confirmed(
-  request: ApiRequest<ChangeName>,
-  shown: ChangeView | undefined,
-): ApiRequest<ChangeName> {
-  const snapshot = shown?.snapshot
-  return snapshot === undefined ? request : { ...request, input: { ...request.input, snapshot } }
+function useConfirmation(
+  change: Change,
+  values: Signal<Values>,
+): {
+  readonly isBusy: boolean
+  readonly failure: Failure | undefined
+  readonly confirm: (shown: ChangeView, close: () => void) => void
+} {
+  const isBusy = useSignal(false)
+  const failure = useSignal<Failure | undefined>(undefined)
+  const confirm = ({ previewId = '', snapshot }: ChangeView, close: () => void): void => {
+    const sent = values.value
+    const request = requestOf(change, sent)
+    const confirms = { previewId, repeat: failure.value?.lostPreviewId === previewId }
+    const limited = snapshot !== undefined && { input: { ...request.input, snapshot } }
+    isBusy.value = true
+    callApi(change.endpoint, { ...request, ...limited, confirms }).then(
+      ({ records: [first] = [] }) => {
+        done.value = `${escapeControls(change.title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
+        close()
+        if (change.next !== undefined) location.hash = change.next(sent)
+        changeCount.value += 1
+      },
+      (cause: unknown) => {
+        const { status, message } = apiErrorOf(cause)
+        isBusy.value = false
+        failure.value =
+          status === 0
+            ? { message: lostResponse, lostPreviewId: previewId }
+            : { message: withLabels(message, change.fields ?? {}) }
+        // A preview can be confirmed once, so request another.
+        if (status !== 0) values.value = { ...values.value }
+      },
+    )
+  }
+  return { isBusy: isBusy.value, failure: failure.value, confirm }
 }
 
-function shownFields(
-  fields: Readonly<Record<string, Field>>,
-  values: Values,
-): readonly (readonly [string, Field])[] {
-  return Object.entries(fields).filter(([, { isShown }]) => isShown?.(values) !== false)
+function requestOf({ request, fields = {} }: Change, values: Values): ApiRequest<ChangeName> {
+  const initial = initialValues(fields)
+  return request(readValues(fields, values), (name) => values[name] !== initial[name])
 }
 
 function initialValues(fields: Readonly<Record<string, Field>>): Values {
@@ -209,10 +234,8 @@ function initialValues(fields: Readonly<Record<string, Field>>): Values {
 }
 
 /** Requests a dry run, debounced while the user types. */
-function usePreview(
-  { endpoint, request, fields = {} }: Change,
-  values: Values,
-): { value: Preview | undefined } {
+function usePreview(change: Change, values: Values): { value: Preview | undefined } {
+  const { endpoint, fields = {} } = change
   const preview = useSignal<Preview | undefined>(undefined)
   useEffect(() => {
     const abort = new AbortController()
@@ -224,10 +247,10 @@ function usePreview(
         )
       )
         return undefined
-      const requested = { ...request(values), dryRun: true, signal: abort.signal }
+      const requested = { ...requestOf(change, values), dryRun: true, signal: abort.signal }
       return callApi(endpoint, requested).then(
-        (change) => ({ values, change }),
-        (cause: unknown) => ({ values, error: apiErrorOf(cause).message }),
+        (planned) => ({ values, change: planned }),
+        (cause: unknown) => ({ values, error: withLabels(apiErrorOf(cause).message, fields) }),
       )
     }
     const show = (next: Preview | undefined): void => {
@@ -318,21 +341,4 @@ export function Input(props: {
       )}
     </label>
   )
-}
-
-/** Parses an integer field into `{ [name]: value }`, or `{}` if the field is empty. */
-export function numberField<N extends string>(name: N, text: string): Partial<Record<N, number>> {
-  if (text.trim() === '') return {}
-  if (!/^\s*-?\d+\s*$/.test(text)) throw new Error(`${text} is not an integer.`)
-  return { [name]: Number(text) } as Record<N, number>
-}
-
-/** Parses lines of `name=value`. */
-export function parsePairs(text: string): readonly (readonly [string, string])[] {
-  const lines = text.split('\n').filter((line) => line.trim() !== '')
-  return lines.map((line) => {
-    const at = line.indexOf('=')
-    if (at < 1) throw new Error(`Expected one name=value per line, but got: ${line}`)
-    return [line.slice(0, at).trim(), line.slice(at + 1)]
-  })
 }

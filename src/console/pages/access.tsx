@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
 import { Badge, PageHeader, Loaded, Section } from '../components/basics.tsx'
 import { ChangeButton } from '../components/change.tsx'
+import { settingValue } from '../fields.ts'
 import { type Column, Table } from '../components/table.tsx'
 import { useQuery } from '../use-query.ts'
 import { escapeControls, quota } from '../format.ts'
@@ -51,7 +52,7 @@ function Users(): VNode {
     <ChangeButton
       title="Add user"
       endpoint={endpoint}
-      fields={{ name: { label: 'Name', isNeeded: true }, password }}
+      fields={{ name: { label: 'Name', is: 'name', isNeeded: true }, password }}
       request={({ name, ...requested }) => ({ name, input: requested })}
     />
   )
@@ -108,16 +109,16 @@ function Acls(): VNode {
       title="Add ACL"
       endpoint="POST /acls"
       fields={{
-        principal: { label: 'Principal', hint: 'User:ann', isNeeded: true },
+        principal: { label: 'Principal', is: 'name', hint: 'User:ann', isNeeded: true },
         permission: { label: 'Permission', options: ['allow', 'deny'] },
         operation: { label: 'Operation', options: operations },
         resourceType: {
           label: 'Resource type',
           options: ['topic', 'group', 'transactional-id', 'cluster'],
         },
-        name: { label: 'Resource name (* for all)', value: '*', isNeeded: true },
+        name: { label: 'Resource name (* for all)', is: 'name', value: '*', isNeeded: true },
         patternType: { label: 'Pattern type', options: ['literal', 'prefixed'] },
-        host: { label: 'Host', value: '*', isNeeded: true },
+        host: { label: 'Host', is: 'name', value: '*', isNeeded: true },
       }}
       request={(values) => ({
         input: {
@@ -183,28 +184,38 @@ const aclColumns: readonly Column<Acl>[] = [
   },
 ]
 
-function Quotas(): VNode {
-  const result = useQuery('GET /quotas', {}, 5000)
-  const entityTypes = { user: 'user', clientId: 'client ID', ip: 'IP address' }
-  const add = (
+const entityTypes = { user: 'user', clientId: 'client ID', ip: 'IP address' }
+
+function SetQuota(): VNode {
+  return (
     <ChangeButton
       title="Set quota"
       endpoint="PATCH /quotas"
       fields={{
         type: { label: 'Entity type', options: Object.values(entityTypes) },
-        name: { label: 'Name', hint: 'leave empty for the default quota' },
+        name: { label: 'Name', is: 'name', hint: 'leave empty for the default quota' },
         key: { label: 'Quota', options: quotaKeys },
-        value: { label: 'Value (per broker)', is: 'number', isNeeded: true },
+        value: {
+          label: 'Value (per broker)',
+          hint: 'A byte rate takes a unit, as in 10 MiB',
+          isNeeded: true,
+        },
       }}
       request={({ type, name, key, value }) => {
-        if (!Number.isFinite(Number(value))) throw new Error(`${value} is not a number.`)
+        const amount = Number(settingValue(key, value))
+        if (value.trim() === '' || !Number.isFinite(amount))
+          throw new Error(`Value must be a number, not ${value}.`)
         const [owner = ''] = Object.entries(entityTypes).find(([, label]) => label === type) ?? []
-        return { input: { [owner]: name, quotas: { [key]: Number(value) } } }
+        return { input: { [owner]: name, quotas: { [key]: amount } } }
       }}
     />
   )
+}
+
+function Quotas(): VNode {
+  const result = useQuery('GET /quotas', {}, 5000)
   return (
-    <Section title="Quotas" aside={result.value && add}>
+    <Section title="Quotas" aside={result.value && <SetQuota />}>
       <Loaded result={result}>
         {(all) => (
           <Table

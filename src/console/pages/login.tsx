@@ -1,7 +1,7 @@
 /** The login page. If logging in cannot help, it shows why access is denied and what to do. */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
-import { type ApiError, logIn } from '../api.ts'
+import { type ApiError, apiErrorOf, logIn } from '../api.ts'
 import { Choice, Note, Message } from '../components/basics.tsx'
 import { Input } from '../components/change.tsx'
 
@@ -14,14 +14,17 @@ export function Login({
 }): VNode {
   const method = useSignal<'password' | 'token'>('password')
   const [name, secret] = [useSignal(''), useSignal('')]
+  const failure = useSignal<ApiError | undefined>(undefined)
+  // Before the first attempt, the form itself says that a login is required.
+  const shown = failure.value ?? (error.code === 'LOGIN_REQUIRED' ? undefined : error)
   const submit = (event: Event): void => {
     event.preventDefault()
     const basic = btoa(
       String.fromCharCode(...new TextEncoder().encode(`${name.value}:${secret.value}`)),
     )
-    // A failure sets `accessError`, which this page shows.
+    failure.value = undefined
     logIn(method.value === 'token' ? `Bearer ${secret.value.trim()}` : `Basic ${basic}`).catch(
-      () => undefined,
+      (cause: unknown) => (failure.value = apiErrorOf(cause)),
     )
   }
   return (
@@ -52,9 +55,9 @@ export function Login({
           </button>
         </form>
       )}
-      {error.code !== 'LOGIN_REQUIRED' && (
-        <Note tone={error.status === 403 ? 'warn' : 'bad'}>
-          <Message text={error.message} />
+      {shown !== undefined && (
+        <Note tone={shown.status === 403 ? 'warn' : 'bad'}>
+          <Message text={shown.message} />
         </Note>
       )}
     </main>

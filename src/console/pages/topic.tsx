@@ -4,7 +4,8 @@ import { useContext } from 'preact/hooks'
 import type { TopicView } from '../../protocol/http/core/views.ts'
 import { node } from '../api.ts'
 import { Badge, PageHeader, Loaded, Section, Tabs } from '../components/basics.tsx'
-import { ChangeButton, numberField } from '../components/change.tsx'
+import { ChangeButton } from '../components/change.tsx'
+import { numberField, settingHint, settingValue } from '../fields.ts'
 import { History } from '../components/charts.tsx'
 import { Repairs } from '../components/repairs.tsx'
 import { SettingTables } from '../components/settings.tsx'
@@ -132,6 +133,7 @@ function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView
         fields={{
           total: {
             label: 'Total partitions',
+            apiName: 'partitions',
             is: 'number',
             value: String(partitions.length + 1),
             isNeeded: true,
@@ -237,8 +239,8 @@ function Settings({ name }: { readonly name: string }): VNode {
               label="Change"
               title={`Set ${key}`}
               endpoint={endpoint}
-              fields={{ next: { label: key, value } }}
-              request={({ next }) => ({ name, input: { [key]: next } })}
+              fields={{ next: { label: key, value, hint: settingHint(key) } }}
+              request={({ next }) => ({ name, input: { [key]: settingValue(key, next) } })}
             />
           </>
         )

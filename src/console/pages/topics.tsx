@@ -10,7 +10,8 @@ import {
   ResourceLink,
   Toggle,
 } from '../components/basics.tsx'
-import { ChangeButton, numberField, parsePairs } from '../components/change.tsx'
+import { ChangeButton } from '../components/change.tsx'
+import { numberField, parsePairs, settingValue } from '../fields.ts'
 import { Sparkline } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { areGroupsComplete } from '../components/unresponsive-brokers.tsx'
@@ -34,17 +35,23 @@ export function Topics(): VNode {
           title="Create topic"
           endpoint="POST /topics"
           fields={{
-            name: { label: 'Name', isNeeded: true },
+            name: { label: 'Name', is: 'name', isNeeded: true },
             partitions: { label: 'Partitions', is: 'number', hint: 'cluster default' },
-            copies: { label: 'Replication factor', is: 'number', hint: 'cluster default' },
-            config: { label: 'Settings', is: 'lines', hint: 'retention.ms=86400000' },
+            replicationFactor: {
+              label: 'Replication factor',
+              is: 'number',
+              hint: 'cluster default',
+            },
+            config: { label: 'Settings', is: 'lines', hint: 'retention.ms=1d' },
           }}
-          request={({ name, partitions, copies, config }) => ({
+          request={({ name, partitions, replicationFactor, config }) => ({
             input: {
               name,
               ...numberField('partitions', partitions),
-              ...numberField('replicationFactor', copies),
-              config: Object.fromEntries(parsePairs(config)),
+              ...numberField('replicationFactor', replicationFactor),
+              config: Object.fromEntries(
+                parsePairs(config).map(([key, text]) => [key, settingValue(key, text)]),
+              ),
             },
           })}
           next={({ name }) => link(['topics', name])}

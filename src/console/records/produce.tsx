@@ -5,7 +5,8 @@
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
 import type { RecordView } from '../../protocol/http/core/views.ts'
-import { ChangeButton, type Field, numberField } from '../components/change.tsx'
+import { ChangeButton } from '../components/change.tsx'
+import { type Field, numberField } from '../fields.ts'
 import { useSchemas } from '../console-feature.ts'
 import {
   type Draft,
@@ -66,6 +67,7 @@ export function ResendButton({ record }: { readonly record: RecordView }): VNode
       fields={{
         topic: {
           label: 'Target topic',
+          is: 'name',
           value: typeof source === 'string' ? source : record.topic,
           isNeeded: true,
         },

@@ -4,7 +4,7 @@
  */
 import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
 import type { JsonBytes, RecordView } from '../../protocol/http/core/views.ts'
-import { type Field, parsePairs } from '../components/change.tsx'
+import { type Field, parsePairs } from '../fields.ts'
 import type { SchemaChoice, SchemaChoices } from '../console-feature.ts'
 import { headersOf, indentJson, previewOf } from './record-text.ts'
 
@@ -29,35 +29,48 @@ export interface Draft {
 /** A text field with more than this is slow to edit. */
 const editedLengthMax = 100_000
 
-/** Returns the fields that hold a record, and a function that reads the edited record from their values. */
-export function recordForm(
-  record: Original,
-  schemas: SchemaChoices | undefined,
-): { readonly fields: Record<FieldName, Field>; readonly read: (values: Values) => NewRecord } {
+/** The fields that hold a record. `read` returns the whole edited record, and `readEdits` only its edited parts. */
+interface RecordForm {
+  readonly fields: Record<FieldName, Field>
+  readonly read: (values: Values) => NewRecord
+  readonly readEdits: (values: Values) => Partial<NewRecord>
+}
+
+export function recordForm(record: Original, schemas: SchemaChoices | undefined): RecordForm {
   const drafts = {
     key: originalDraft(record.key, record.readableKey),
     value: originalDraft(record.value, record.readableValue),
   }
   const headers = headersOf(record)
-  const read = (side: Side, values: Values): Partial<NewRecord> => {
+  const headerText = headers.map(headerLine).join('\n')
+  const editOf = (side: Side, values: Values): Partial<NewRecord> => {
     const { format, text, message } = drafts[side]
     const isSame =
       values[side] === text &&
       values[`${side}Format`] === format &&
       values[`${side}Message`] === message
-    return isSame ? { [side]: record[side] } : sideOf(side, values)
+    return isSame ? {} : sideOf(side, values)
   }
   return {
     fields: {
       ...sideFields('key', drafts.key, schemas?.key ?? []),
       ...sideFields('value', drafts.value, schemas?.value ?? []),
-      headers: { label: 'Headers', is: 'lines', value: headers.map(headerLine).join('\n') },
+      headers: { label: 'Headers', is: 'lines', value: headerText },
     },
     read: (values) => ({
-      value: null,
-      ...read('key', values),
-      ...read('value', values),
+      key: record.key,
+      value: record.value,
+      ...editOf('key', values),
+      ...editOf('value', values),
       ...parseHeaders(values.headers, headers),
+    }),
+    readEdits: (values) => ({
+      ...editOf('key', values),
+      ...editOf('value', values),
+      ...(values.headers !== headerText && {
+        headers: {},
+        ...parseHeaders(values.headers, headers),
+      }),
     }),
   }
 }

@@ -23,6 +23,7 @@ import { deadLetterTopicRow, queueRow, queueView } from './core/views/queue-view
 import {
   newSchedule,
   scheduleDetailView,
+  scheduleEdit,
   scheduleQuery,
   scheduleSelector,
   scheduleView,
@@ -106,6 +107,10 @@ export const queueEndpoints = {
   'PUT /topics/{topic}/schedules': changeEndpoint(
     'Creates a schedule, or replaces its definition',
     newSchedule,
+  ),
+  'PATCH /topics/{topic}/schedules': changeEndpoint(
+    'Changes the given parts of a schedule; null unsets one',
+    scheduleEdit,
   ),
   'POST /topics/{topic}/schedules/pause': changeEndpoint('Pauses a schedule', scheduleSelector),
   'POST /topics/{topic}/schedules/resume': changeEndpoint('Resumes a schedule', scheduleSelector),

@@ -3,9 +3,8 @@ import { type WebFeature } from '../../app/web/web-feature.ts'
 import { type queueEndpoints } from './endpoints.ts'
 import { type ClusterAccess } from '../../app/web/cluster-access.ts'
 import { type ShareGroupHooks } from '../../app/web/web-hooks.ts'
-import { type Outcome, reject } from '../../protocol/core/api/error-code.ts'
 import { readScheduledBacklogs } from './client/schedules/scheduled-admin.ts'
-import { type ChangeScheduledRequest } from './core/api/scheduled.ts'
+import { authorizeScheduledChange, authorizeScheduledWrite } from './web/scheduled-writes.ts'
 
 const shareGroups: ShareGroupHooks<ClusterAccess> = {
   offsetsOf: async (access, { groupId, coordinator }, timeoutMs) => {
@@ -39,6 +38,7 @@ export const queues: WebFeature<keyof typeof queueEndpoints> = {
   hooks: {
     shareGroups,
     beforeRequest: {
+      produce: authorizeScheduledWrite,
       'change-scheduled': authorizeScheduledChange,
       // A schedule belongs to the caller, also if this node forwards the request with its own credentials.
       'change-schedule': async (access, request) => {
@@ -47,26 +47,4 @@ export const queues: WebFeature<keyof typeof queueEndpoints> = {
       },
     },
   },
-}
-
-/**
- * The leader of `__scheduled` authorizes each record itself, but for a forwarded request it would check this node's
- * permissions. So require here the permissions that changing another user's records needs.
- */
-async function authorizeScheduledChange(
-  access: ClusterAccess,
-  request: ChangeScheduledRequest,
-): Promise<Outcome<ChangeScheduledRequest>> {
-  const { topic: name, action } = request
-  if (name === undefined) return reject('INVALID_REQUEST', 'Specify the topic of the records.')
-  const operations = action === 'retry' ? (['delete', 'write'] as const) : (['delete'] as const)
-  const rights = operations.map((operation) => ({
-    operation,
-    resourceType: 'topic' as const,
-    name,
-  }))
-  const outcome = await access.request('check-rights', { rights })
-  if (!outcome.ok) return outcome
-  const error = outcome.value.results.find((result) => result.error !== undefined)?.error
-  return error === undefined ? { ok: true, value: request } : reject(error.code, error.message)
 }

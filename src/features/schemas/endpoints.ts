@@ -91,6 +91,10 @@ export const schemaEndpoints = {
     'Sets the compatibility level of a subject',
     compatibilityChange,
   ),
+  'DELETE /subjects/{subject}': changeEndpoint(
+    'Soft-deletes the versions of a subject',
+    emptyObject,
+  ),
   'POST /subjects/{subject}/versions': {
     ...changeEndpoint('Registers a schema; a dry run checks its compatibility', newSchema),
     // A schema grows when it is escaped in JSON.

@@ -32,6 +32,8 @@ export const schemas: WebFeature<keyof typeof schemaEndpoints> = {
         const textLength = imports.reduce((sum, { text }) => sum + text.length, schema.text.length)
         return { ok: true, value: { source: JSON.stringify({ schema, imports }), textLength } }
       },
+      rejectWrite: async (access, write) =>
+        (await import('./web/schemas.ts')).rejectWrite(access, write),
       threadCodecs: async (lookedUp) => {
         const { SchemaCodecs } = await import('./web/thread-codecs.ts')
         return new SchemaCodecs(lookedUp)

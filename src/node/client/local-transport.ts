@@ -31,10 +31,14 @@ export function embeddedPorts(listen: ListenOptions, ports: ClientPorts): Client
   return { ...ports, clock: listen.clock ?? ports.clock, transport: localTransport(listen, ports) }
 }
 
-/** Reaches the node of `listen` in process, and other nodes through `transport`. */
+/**
+ * Reaches the node of `listen` in process, and other nodes through `transport`. With `authorizesScheduled`, the caller
+ * has authorized the targets of its records for `__scheduled`, so those are forwarded too.
+ */
 export function localTransport(
   listen: ListenOptions,
   { transport, clock }: { readonly transport: Transport; readonly clock: Clock },
+  { authorizesScheduled = false } = {},
 ): Transport {
   const local = localChannel(listen, clock)
   return {
@@ -44,7 +48,7 @@ export function localTransport(
       const other = transport.connect({ ...options, listener: listen.endpoint.listener })
       return Channel.from(other, async (api, request, requestOptions) => {
         if (api === 'metadata') return local.request(api, request, requestOptions)
-        if (writesToScheduled(listen, request)) {
+        if (!authorizesScheduled && writesToScheduled(listen, request)) {
           const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
           return reject('INVALID_TOPIC_EXCEPTION', message)
         }

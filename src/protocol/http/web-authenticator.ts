@@ -88,7 +88,8 @@ export class WebAuthenticator {
       const token = authenticator.mechanisms.includes('OAUTHBEARER')
         ? ', or an access token (Bearer)'
         : ''
-      const message = `This cluster requires authentication: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
+      const reason = scheme === 'bearer' ? 'accepts no access tokens' : 'requires authentication'
+      const message = `This cluster ${reason}: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
       throw HttpError.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
     }
     const outcome = await exchange.evaluate(

@@ -1,12 +1,17 @@
 /** The endpoints for users, ACLs and quotas. */
 import { counted } from '../../../base/counted.ts'
 import { aclKey, type Acl } from '../../../protocol/core/security/acl.ts'
+import { readJaasCredentials } from '../../../protocol/core/security/jaas-config.ts'
+import { scramMechanisms } from '../../../protocol/core/security/scram.ts'
+import { validateAcl } from '../../../cluster/controller/core/security/acls.ts'
+import { throwItemError } from '../../../client/cluster/lost-response.ts'
 import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { entityOf } from '../../../client/admin/quota-admin.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
 import { requirePermission } from '../status/visible-status.ts'
-import { withoutResult, type Handlers } from './handlers.ts'
-import { settingChanges } from './topics.ts'
+import { requirePlainName, withoutResult, type Handlers, type PlannedChange } from './handlers.ts'
+import { planConfigs, settingChanges } from './topics.ts'
 
 export const accessHandlers = {
   'GET /users': async ({ access }) => access.client().admin.users.list(),
@@ -16,19 +21,28 @@ export const accessHandlers = {
       throw new SluiceError('INVALID_ARGUMENT', 'The password must not be empty.')
     await requirePermission(access, 'alter', 'cluster')
     const { users } = access.client().admin
-    const isKnown = (await users.list()).some((user) => user.name === name)
+    const { isKnown, target, configured } = await describeUser(access, name)
+    if (!isKnown) requireUserName(name)
     return {
-      summary: isKnown ? `Changes the password of user ${name}.` : `Creates user ${name}.`,
+      summary: `${isKnown ? 'Changes the password of user' : 'Creates user'} ${name}.${configured ?? ''}`,
       command: commandLine('user set', [name]),
+      target,
       run: withoutResult(async () => users.set(name, password)),
     }
   },
 
   'DELETE /users/{user}': async ({ access, name }) => {
     await requirePermission(access, 'alter', 'cluster')
+    const { isKnown, target, configured } = await describeUser(access, name)
+    if (!isKnown)
+      throw new SluiceError('RESOURCE_NOT_FOUND', `There is no user ${name}.${configured ?? ''}`)
     return {
-      summary: `Deletes user ${name}, who can then no longer authenticate. Its ACLs are kept.`,
+      summary:
+        configured === undefined
+          ? `Deletes user ${name}, who can then no longer authenticate. Its ACLs are kept.`
+          : `Deletes the stored password of user ${name}.${configured}`,
       command: commandLine('user remove', [name]),
+      target,
       run: withoutResult(async () => access.client().admin.users.remove(name)),
     }
   },
@@ -37,10 +51,14 @@ export const accessHandlers = {
 
   'POST /acls': async ({ access, input: requested }) => {
     await requirePermission(access, 'alter', 'cluster')
+    const { acls } = access.client().admin
+    const exists = (await acls.list(requested)).length > 0
+    throwItemError(validateAcl(requested))
     return {
-      summary: `Adds an ACL: ${describeAcl(requested)}.`,
+      summary: `${exists ? 'Nothing changes, because the ACL exists' : 'Adds an ACL'}: ${describeAcl(requested)}.`,
       command: aclCommand('add', requested),
-      run: withoutResult(async () => access.client().admin.acls.add([requested])),
+      target: { exists },
+      run: withoutResult(async () => acls.add([requested])),
     }
   },
 
@@ -62,6 +80,7 @@ export const accessHandlers = {
     return {
       summary: `Removes the ACL: ${describeAcl(requested)}.${more}`,
       command: aclCommand('remove', requested),
+      target: {},
       run: withoutResult(async () => acls.remove(requested)),
     }
   },
@@ -69,7 +88,7 @@ export const accessHandlers = {
   'GET /quotas': async ({ access }) => access.client().admin.quotas.list(),
 
   'PATCH /quotas': async ({ access, input: { quotas, ...owner } }) => {
-    entityOf(owner) // throws for an invalid quota entity
+    const entity = entityOf(owner)
     if (Object.keys(quotas).length === 0)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one quota.')
     await requirePermission(access, 'alter-configs', 'cluster')
@@ -80,15 +99,39 @@ export const accessHandlers = {
     }).flatMap(([type, name]) =>
       name === undefined ? [] : name === '' ? [`${type}s`] : [type, name],
     )
-    const values = Object.fromEntries(
-      Object.entries(quotas).map(([key, value]) => [key, value ?? undefined]),
-    )
-    return {
-      ...settingChanges('quota', words, quotas),
-      run: withoutResult(async () => access.client().admin.quotas.set(owner, values)),
-    }
+    const { before, run } = await planConfigs(access, entity, quotas)
+    return { ...settingChanges('quota', words, quotas), target: { before }, run }
   },
 } satisfies Partial<Handlers>
+
+/** `configured` is a sentence for the account in the nodes' configuration, which needs no stored password. */
+async function describeUser(
+  access: ClusterAccess,
+  name: string,
+): Promise<
+  Pick<PlannedChange, 'target'> & {
+    readonly isKnown: boolean
+    readonly configured: string | undefined
+  }
+> {
+  const isKnown = (await access.client().admin.users.list()).some((user) => user.name === name)
+  const { image, nodeConfig } = access.shared.configView()
+  // Every new password gets a new salt.
+  const salts = scramMechanisms.map((one) => image.users.get(name)?.[one]?.salt.join())
+  const configured =
+    readJaasCredentials(nodeConfig.settings['sasl.jaas.config'])?.username === name
+      ? ` The password of ${name} in the nodes' sasl.jaas.config stays valid.`
+      : undefined
+  return { isKnown, target: { isKnown, salts }, configured }
+}
+
+function requireUserName(name: string): void {
+  requirePlainName('user', name)
+  const [, bare] = /^user:(.*)$/is.exec(name) ?? []
+  if (bare === undefined) return
+  const message = `A user name has no prefix User:, which only the principal in an ACL has. Use ${bare} instead.`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
 
 function describeAcl({
   principal,

@@ -7,8 +7,8 @@ import {
   endpoints,
   type CoreEndpointName,
 } from '../../../protocol/http/core/endpoints.ts'
-import { type Endpoint } from '../../../protocol/http/core/endpoint.ts'
-import { flag, object, queryObject, type Schema } from '../../../protocol/http/core/json-schema.ts'
+import { changeQuery, type Endpoint } from '../../../protocol/http/core/endpoint.ts'
+import { object, queryObject, type Schema } from '../../../protocol/http/core/json-schema.ts'
 import { validated } from '../../../protocol/http/request-body.ts'
 import {
   HttpError,
@@ -19,9 +19,9 @@ import {
 } from '../../../protocol/http/routes.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { followRecords } from '../records/topic-tail.ts'
-import { StatusPoller } from '../status/status-poller.ts'
 import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
+import { handleChange } from './confirmations.ts'
 import { groupHandlers } from './groups.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 import { operatorHandlers } from './operator.ts'
@@ -49,8 +49,6 @@ const servedWhileStarting: ReadonlySet<EndpointName> = new Set([
 /** The handlers of these endpoints parse and validate their bodies in a thread, and get no `input`. */
 const parsedByHandler: ReadonlySet<EndpointName> = new Set(['POST /topics/{topic}/records'])
 type Fields = Schema<Readonly<Record<string, unknown>>>
-
-const changeQuery = object({}, { dryRun: flag })
 
 export const api: RouteFamily<ClusterAccess> = {
   audience: 'near',
@@ -114,18 +112,18 @@ async function handle(
     name,
     input: requested,
     request,
+    isDryRun: query['dryRun'] === true,
     setHeader,
+  }
+  if (kind === 'change') {
+    const plan = async (own: ClusterAccess): Promise<PlannedChange> =>
+      (await handler({ ...call, access: own } as never)) as PlannedChange
+    return { json: await handleChange(access, { subject: [endpoint, name], request, plan }, query) }
   }
   const result = await handler(call as never)
   if (access.statusAgeMs !== undefined)
     setHeader('sluice-status-age-ms', String(access.statusAgeMs))
-  if (kind !== 'change') return { json: result, headers }
-  const { run, ...plan } = result as PlannedChange
-  if (query['dryRun'] === true) return { json: { isDone: false, ...plan } }
-  const done = await run()
-  // Producing records is frequent, and does not warrant a new status poll.
-  if (done?.records === undefined) access.shared.service(StatusPoller).invalidate()
-  return { json: { isDone: true, ...plan, ...done } }
+  return { json: result, headers }
 }
 
 async function loadHandlers(): Promise<Partial<Handlers>> {

@@ -5,14 +5,18 @@ import { commandLine } from '../../../base/command-line.ts'
 import { type GroupView, type TransactionView } from '../../../protocol/http/core/views.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { type GroupDetail, type ResetOffset } from '../../../client/admin/group-admin.ts'
+import { byTopic } from '../../../client/group/consumer-protocol.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
+import { formatDuration } from '../../doctor/format-units.ts'
 import { hangingMs } from '../../doctor/gather-cluster.ts'
 import { explainGroupDeletion } from '../../operations/deletion.ts'
+import { topicOf } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { StatusPoller } from '../status/status-poller.ts'
 import { resetTargetOf } from '../../operations/positions.ts'
-import { withoutResult, type Handlers } from './handlers.ts'
+import { targetChanged } from './confirmations.ts'
+import { withoutResult, type Handlers, type PlannedChange } from './handlers.ts'
 
 export const groupHandlers = {
   'GET /groups': async ({ access }) => {
@@ -32,19 +36,24 @@ export const groupHandlers = {
 
   'GET /groups/{group}': async ({ access, name }) => groupOf(access, name),
 
-  'DELETE /groups/{group}': async ({ access, name }) => {
+  'DELETE /groups/{group}': async ({ access, name }): Promise<PlannedChange> => {
     await requirePermission(access, 'delete', 'group', [name])
-    const { partitions } = await requireEmptyGroup(access, name)
+    const { type, partitions } = await requireEmptyGroup(access, name)
     const summary = `Deletes group ${name} and its committed offsets for ${counted(partitions.length, 'partition')}.`
     const { effects } = await explainGroupDeletion(access.client(), name)
     return {
       summary: [summary, ...effects].join(' '),
       command: commandLine('group delete', [name]),
+      target: { type, offsets: partitions.map((one) => [partitionName(one), one.committed]) },
       run: withoutResult(async () => access.client().admin.groups.delete(name)),
     }
   },
 
-  'POST /groups/{group}/reset': async ({ access, name, input: requested }) => {
+  'POST /groups/{group}/reset': async ({
+    access,
+    name,
+    input: requested,
+  }): Promise<PlannedChange> => {
     const { to, shift, topic, partition } = requested
     if (partition !== undefined && topic === undefined)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify a topic together with the partition.')
@@ -65,11 +74,16 @@ export const groupHandlers = {
         'INVALID_ARGUMENT',
         `Group ${name} has no committed offsets: specify a topic.`,
       )
+    const moves = await movesOf(access, resets)
     const sumOf = (sign: number): number =>
-      offsets.reduce((sum, one) => sum + Math.max(0, sign * (one.to - (one.from ?? one.to))), 0)
+      moves.reduce((sum, count) => sum + Math.max(0, sign * count), 0)
+    const topics = await mapBounded(8, [...byTopic(resets).keys()], async (one) =>
+      topicOf(access, one),
+    )
     return {
       summary: `${name} will read ${counted(sumOf(-1), 'record')} again, and skip ${sumOf(1).toLocaleString('en')}.`,
       command: commandLine('group reset-offsets', [name], { topic, partition, to, shift }),
+      target: { topicIds: topics.map(({ id }) => id), offsets },
       offsets,
       snapshot: resets.map((one) => `${partitionName(one)}:${one.to}`).join(),
       run: withoutResult(async () => groups.applyReset(name, resets)),
@@ -113,19 +127,49 @@ export const groupHandlers = {
   'POST /transactions/{id}/abort': async ({ access, name }) => {
     const { transactions } = access.client().admin
     await requirePermission(access, 'write', 'transactional-id', [name])
-    const { state } = await transactions.describe(name)
-    if (state !== 'ongoing')
-      throw new SluiceError('INVALID_TXN_STATE', `${name} has no open transaction.`)
+    const expected = await transactions.describe(name)
+    const { state, producerId, producerEpoch, startedAtMs } = expected
+    if (state !== 'ongoing' || startedAtMs === undefined)
+      throw new SluiceError('INVALID_TXN_STATE', `The producer ${name} has no open transaction.`)
+    const age = formatDuration(
+      Math.max(0, access.shared.started.ports.clock.wallMs() - startedAtMs),
+    )
     return {
-      summary: `Aborts the open transaction of ${name}. read_committed consumers never see its records, and its producer can start a new transaction.`,
+      summary: `Aborts the open transaction of ${name}, which began ${age} ago. read_committed consumers never see its records, and its producer can start a new transaction.`,
       command: commandLine('transaction abort', [name]),
-      run: withoutResult(async () => transactions.abort(name)),
+      target: { producerId, producerEpoch, startedAtMs },
+      run: withoutResult(async () => {
+        if (!(await transactions.abort(name, { expected }))) throw targetChanged()
+      }),
     }
   },
 } satisfies Partial<Handlers>
 
-function partitionName({ topic, partition }: ResetOffset): string {
+function partitionName({ topic, partition }: Pick<ResetOffset, 'topic' | 'partition'>): string {
   return `${topic}-${partition}`
+}
+
+/** How many records each reset skips, or repeats if negative. Like the lag, it counts from the log start at the earliest. */
+async function movesOf(
+  access: ClusterAccess,
+  resets: readonly ResetOffset[],
+): Promise<readonly number[]> {
+  const moves = await mapBounded(
+    8,
+    [...Map.groupBy(resets, ({ topic }) => topic)],
+    async ([topic, own]) => {
+      const partitions = own.map(({ partition }) => partition)
+      const found = await access
+        .client()
+        .admin.listOffsets(topic, { type: 'earliest' }, { partitions })
+      const starts = new Map<number, number>(found.map((one) => [one.partition, one.offset ?? 0]))
+      return own.map(({ partition, from = 0, to }) => {
+        const start = starts.get(partition) ?? 0
+        return Math.max(to, start) - Math.max(from, start)
+      })
+    },
+  )
+  return moves.flat()
 }
 
 /** Replaces the targets of a reset with those in the snapshot of its dry run. */

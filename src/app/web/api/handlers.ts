@@ -8,6 +8,7 @@ import {
   type EndpointResponse,
   type EndpointRequest,
 } from '../../../protocol/http/core/endpoints.ts'
+import { SluiceError } from '../../../client/errors.ts'
 import { type ChangeView } from '../../../protocol/http/core/views.ts'
 import { type EncodedJson, type WebRequest } from '../../../protocol/http/routes.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -19,12 +20,20 @@ export interface EndpointCall<E extends EndpointName> {
   /** The query or body, already validated against the endpoint's schema. */
   readonly input: EndpointRequest<E>
   readonly request: WebRequest
+  /** Lets a change skip a check that is slow, and that its `run` makes anyway. */
+  readonly isDryRun: boolean
   /** Sets a response header of a read-only endpoint, for information that its JSON has no field for. */
   readonly setHeader: (name: string, value: string) => void
 }
 
 /** A change that has been validated as far as possible without applying it. */
-export interface PlannedChange extends Omit<ChangeView, 'isDone'> {
+export interface PlannedChange extends Omit<ChangeView, 'isDone' | 'previewId'> {
+  /**
+   * The identity and state that the summary rests on, as JSON. A confirmation is rejected if it differs from that of the
+   * dry run, so it omits what changes all the time, such as an end offset. `run` passes an ID or epoch in it on to the
+   * deciding broker, if the operation takes one.
+   */
+  readonly target: Readonly<Record<string, unknown>>
   /** Applies the change, and returns the results that are known only afterwards. */
   readonly run: () => Promise<Partial<ChangeView> | undefined>
 }
@@ -41,4 +50,11 @@ export function withoutResult(work: () => Promise<unknown>): PlannedChange['run'
     await work()
     return undefined
   }
+}
+
+/** Rejects the name of something new if a page would show it like another name. */
+export function requirePlainName(what: string, name: string): void {
+  if (name !== '' && name === name.trim()) return
+  const message = `The name of a new ${what} must not be empty, or start or end with a space: '${name}'.`
+  throw new SluiceError('INVALID_ARGUMENT', message)
 }

@@ -1,5 +1,15 @@
 /** The endpoint that writes records. A key or value with a schema ID is JSON text, which is encoded with that schema. */
 import { counted } from '../../../base/counted.ts'
+import { throwItemError } from '../../../client/cluster/lost-response.ts'
+import { rejectMirrorWrite } from '../../../cluster/metadata/core/image/read-only.ts'
+import { topicConfig, topicResource } from '../../../config/effective-config.ts'
+import { restoreKey } from '../../../config/record-origins.ts'
+import { writePolicyOf } from '../../../log/partitions/write-policy.ts'
+import { type KnownTopic } from '../../../ports/partition-leaders.ts'
+import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
+import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
+import { parseProduced, validateBatches } from '../../../protocol/core/record/batch-validator.ts'
+import { validateUncompressed } from '../../../protocol/core/record/record-validator.ts'
 import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 import { commandLine, shellWord } from '../../../base/command-line.ts'
 import { publishBatches } from '../../../protocol/grpc/pubsub/publish.ts'
@@ -32,6 +42,7 @@ export async function planProduce({
   access,
   name,
   request,
+  isDryRun,
 }: Omit<EndpointCall<'POST /topics/{topic}/records'>, 'input'>): Promise<PlannedChange> {
   const { leaders } = access.shared
   const { partitions, id } = await topicOf(access, name)
@@ -43,11 +54,12 @@ export async function planProduce({
     format: 'json',
     'logical-types': write.usesLogicalTypes,
   })
-  // Only a dry run is read before the write, so other requests do not wait for the registry.
+  // Only a dry run is read before the write, so other requests leave the checks to the leaders.
+  if (isDryRun)
+    for (const batch of write.batches.values())
+      throwItemError(await rejectWrite(access, topic, batch))
   // @warning none: Passes on those of `schemaWarnings`.
-  const warnings = request.query.has('dryRun')
-    ? await schemaWarnings(access, name, write.rawSides)
-    : []
+  const warnings = isDryRun ? await schemaWarnings(access, name, write.rawSides) : []
   return {
     summary: `Writes ${counted(write.partitions.length, 'record')} to ${name}.`,
     command:
@@ -55,12 +67,45 @@ export async function planProduce({
         ? produce
         : `printf '%s\\n' ${lines.map(shellWord).join(' ')} | ${produce}`,
     ...(warnings.length > 0 && { warnings }),
+    target: { id },
     run: async () => ({
       records: unwrap(
         await publishBatches(leaders, { ...write, topic, acks: 'all' }, access.context()),
       ),
     }),
   }
+}
+
+/** Applies the write policy of the topic's leaders, as this node's metadata has it. */
+async function rejectWrite(
+  access: ClusterAccess,
+  { id, name }: KnownTopic,
+  batch: Uint8Array,
+): Promise<Rejection | undefined> {
+  const { hooks, leaders } = access.shared
+  const { image, nodeConfig } = access.shared.configView()
+  if (isInternalTopic(name))
+    return reject('INVALID_TOPIC_EXCEPTION', `Topic ${name} is written only by the cluster.`)
+  if (image.configs.get(topicResource(name))?.[restoreKey] !== undefined)
+    return reject('POLICY_VIOLATION', `Topic ${name} is being restored from a backup.`)
+  const config = topicConfig(image, nodeConfig, name)
+  const { batchBytesMax, needsKeys, behindMsMax, aheadMsMax } = writePolicyOf(
+    config,
+    {},
+    image.offset,
+  )
+  const rules = {
+    needsKeys,
+    timestampMinMs: Math.max(leaders.wallMs() - behindMsMax, Number.MIN_SAFE_INTEGER),
+    timestampMaxMs: Math.min(leaders.wallMs() + aheadMsMax, Number.MAX_SAFE_INTEGER),
+  }
+  const parsed = parseProduced(batch)
+  return (
+    (await hooks.schemas?.rejectWrite(access, { topic: name, config, batch })) ??
+    validateBatches(parsed, batchBytesMax) ??
+    validateUncompressed(parsed, rules) ??
+    rejectMirrorWrite(image, id)
+  )
 }
 
 async function encodeBody(

@@ -3,14 +3,27 @@ import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { sleep } from '../../../runtime/sleep.ts'
-import { explainTopicDeletion, requireUnprotected } from '../../operations/deletion.ts'
+import { rejectDeletion } from '../../../cluster/controller/core/topics/delete-and-grow.ts'
+import { throwItemError } from '../../../client/cluster/lost-response.ts'
+import { nodeFeatures } from '../../../features/node.ts'
+import { type ConfigEdit } from '../../../config/retention-cuts.ts'
+import { explainTopicDeletion } from '../../operations/deletion.ts'
+import {
+  describeRecordLosses,
+  findRecordLosses,
+  RecordCounter,
+} from '../../operations/record-loss.ts'
+import { brokerTimeoutMs } from '../partition-offsets.ts'
+import { StatusPoller } from '../status/status-poller.ts'
+import { type ConfigResource } from '../../../protocol/core/api/cluster-admin.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { readRecords } from '../records/read-records.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
-import { withoutResult, type Handlers } from './handlers.ts'
+import { targetChanged } from './confirmations.ts'
+import { withoutResult, type Handlers, type PlannedChange } from './handlers.ts'
 import { planProduce } from './produce.ts'
-import { previewRecordLosses } from '../../operations/config-preview.ts'
+import { findRetentionCuts } from '../../operations/config-preview.ts'
 import { protectionKey, protectionSetting } from '../../../config/deletion-protection.ts'
 
 const unprotected = {
@@ -45,6 +58,7 @@ export const topicHandlers = {
         'replication-factor': replicationFactor,
         config: pairsOf(config),
       }),
+      target: {},
       run: withoutResult(async () => {
         await admin.createTopic(name, options)
         await waitForTopic(access, name)
@@ -57,12 +71,15 @@ export const topicHandlers = {
     return (await VisibleStatus.of(access)).topic(topic)
   },
 
-  'DELETE /topics/{topic}': async ({ access, name }) => {
+  'DELETE /topics/{topic}': async ({ access, name }): Promise<PlannedChange> => {
     const topic = await topicOf(access, name)
     await requirePermission(access, 'delete', 'topic', [name])
-    await requireUnprotected(access.client(), name)
-    const { recordCount, readers } = (await VisibleStatus.of(access)).topicRow(topic)
-    const records = recordCount === null ? 'records' : counted(recordCount, 'record')
+    const features = nodeFeatures.flatMap(({ controller }) => controller ?? [])
+    throwItemError(rejectDeletion({ ...access.shared.configView(), features }, name))
+    access.shared.service(StatusPoller).invalidate()
+    const { readers } = (await VisibleStatus.of(access)).topicRow(topic)
+    const recordCount = await new RecordCounter(access.client(), brokerTimeoutMs).count(name)
+    const records = recordCount === undefined ? 'records' : counted(recordCount, 'record')
     const read =
       readers.length === 0 ? '' : ` It is consumed by ${counted(readers.length, 'group')}.`
     const { effects } = await explainTopicDeletion(access.client(), name)
@@ -72,13 +89,24 @@ export const topicHandlers = {
         ...effects,
       ].join(' '),
       command: commandLine('topic delete', [name]),
-      run: withoutResult(async () => access.client().admin.deleteTopic(name, { id: topic.id })),
+      // With the exact count, a topic that is being written could never be deleted.
+      target: { id: topic.id, isEmpty: recordCount === 0, isConsumed: readers.length > 0 },
+      run: withoutResult(async () =>
+        access
+          .client()
+          .admin.deleteTopic(name, { id: topic.id })
+          .catch((cause: unknown) => {
+            const isOther = cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_ID'
+            throw isOther ? targetChanged() : cause
+          }),
+      ),
     }
   },
 
-  'POST /topics/{topic}/partitions': async ({ access, name, input }) => {
+  'POST /topics/{topic}/partitions': async ({ access, name, input }): Promise<PlannedChange> => {
     const { partitions, force = false } = input
-    const before = (await topicOf(access, name)).partitions.length
+    const topic = await topicOf(access, name)
+    const before = topic.partitions.length
     const request = {
       topics: [{ name, partitionCount: partitions }],
       validateOnly: true,
@@ -92,14 +120,15 @@ export const topicHandlers = {
         ...warnings,
       ].join(' '),
       command: commandLine('topic alter', [name], { partitions, ...(force && { force }) }),
+      target: { id: topic.id, before, warnings },
       run: withoutResult(async () =>
         access.client().admin.createPartitions(name, partitions, { force }),
       ),
     }
   },
 
-  'POST /topics/{topic}/elect': async ({ access, name }) => {
-    const { partitions } = await topicOf(access, name)
+  'POST /topics/{topic}/elect': async ({ access, name }): Promise<PlannedChange> => {
+    const { id, partitions } = await topicOf(access, name)
     await requirePermission(access, 'alter', 'cluster')
     const moving = partitions
       .filter(
@@ -110,6 +139,7 @@ export const topicHandlers = {
     return {
       summary: `Elects the preferred leader for ${counted(moving.length, 'partition')} of ${name}.`,
       command: commandLine('elect preferred', [], { topic: name }),
+      target: { id, moving },
       run: withoutResult(async () => {
         const elected = moving.length === 0 ? [] : await access.client().admin.electLeaders(moving)
         throwFirstError(elected.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED'))
@@ -135,28 +165,23 @@ export const topicHandlers = {
     }))
   },
 
-  'PATCH /topics/{topic}/config': async ({ access, name, input: requested }) => {
-    await topicOf(access, name)
-    const changes = Object.entries(requested).map(([key, value]) => ({
-      key,
-      ...(value !== null && { value }),
-    }))
-    if (changes.length === 0)
+  'PATCH /topics/{topic}/config': async ({
+    access,
+    name,
+    input: requested,
+  }): Promise<PlannedChange> => {
+    const { id } = await topicOf(access, name)
+    if (Object.keys(requested).length === 0)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one setting.')
-    const edit = { resource: { type: 'topic', name } as const, changes }
-    const alter = async (validateOnly: boolean): Promise<void> => {
-      const resources = [edit]
-      throwFirstError(
-        unwrap(await access.request('alter-configs', { resources, validateOnly })).resources,
-      )
-    }
-    await alter(true)
+    const { edit, before, run } = await planConfigs(access, { type: 'topic', name }, requested)
     // @warning requested: The preview of a config change says which records it deletes. The console needs a confirmation.
-    const warnings = await previewRecordLosses(access.client(), edit)
+    const { warnings, deletesNow } = await retentionWarnings(access, name, edit)
     return {
       ...settingChanges('config', ['topic', name], requested),
-      ...(warnings.length > 0 && { warnings, confirmText: name }),
-      run: withoutResult(async () => alter(false)),
+      ...(warnings.length > 0 && { warnings }),
+      ...(deletesNow && { confirmText: name }),
+      target: { id, before, deletesNow },
+      run,
     }
   },
 
@@ -167,6 +192,51 @@ export const topicHandlers = {
 
   'POST /topics/{topic}/records': planProduce,
 } satisfies Partial<Handlers>
+
+/** Has the controller validate a change of configs or quotas. `before` has the current values of the changed keys. */
+export async function planConfigs(
+  access: ClusterAccess,
+  resource: ConfigResource,
+  values: Readonly<Record<string, string | number | null | undefined>>,
+): Promise<Pick<PlannedChange, 'run'> & { readonly edit: ConfigEdit; readonly before: unknown }> {
+  const changes = Object.entries(values).map(([key, value = null]) => ({
+    key,
+    ...(value !== null && { value: String(value) }),
+  }))
+  const edit = { resource, changes }
+  const alter = async (validateOnly: boolean): Promise<void> => {
+    const request = { resources: [edit], validateOnly }
+    throwFirstError(unwrap(await access.request('alter-configs', request)).resources)
+  }
+  await alter(true)
+  const { resources } = unwrap(await access.request('describe-configs', { resources: [resource] }))
+  throwFirstError(resources)
+  const current = new Map(resources[0]?.entries.map(({ key, value }) => [key, value]))
+  const before = changes.map(({ key }) => [key, current.get(key)])
+  return { edit, before, run: withoutResult(async () => alter(false)) }
+}
+
+// @warning none: Words the warning of the config endpoint.
+/** Names the records that a change deletes now, or else says that it deletes the topic's records sooner. */
+async function retentionWarnings(
+  access: ClusterAccess,
+  topic: string,
+  edit: ConfigEdit,
+): Promise<{ readonly warnings: readonly string[]; readonly deletesNow: boolean }> {
+  const client = access.client()
+  const cuts = await findRetentionCuts(client, edit)
+  const losses = describeRecordLosses(await findRecordLosses(client, cuts))
+  // @warning none: Part of the warning above.
+  if (losses.length > 0) return { warnings: losses, deletesNow: true }
+  const isHarmless = cuts.length === 0 || (await new RecordCounter(client).count(topic)) === 0
+  const keys = isHarmless ? [] : [...new Set(cuts.map(({ key }) => key))]
+  // @warning none: Part of the warning above.
+  const warnings = keys.map(
+    (key) =>
+      `The new ${key} deletes no record of ${topic} now, but its records are deleted sooner.`,
+  )
+  return { warnings, deletesNow: false }
+}
 
 /** The summary and CLI commands of a configuration or quota change. A null value unsets the key. */
 export function settingChanges(

@@ -2,9 +2,9 @@
  * Derives a group's lag and stuck time in each partition from one status poll and the previous one, and sums lags
  * without mistaking an unknown one for zero.
  */
-import { type TopicId } from '../../../base/id.ts'
+import { partitionIndex, type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../protocol/core/api/consumer-groups.ts'
-import { consumerLag } from '../../../log/coordinators/core/lag.ts'
+import { consumerLag, lagsOnAllPartitions } from '../../../log/coordinators/core/lag.ts'
 import { nextStuckMs } from '../../../protocol/http/core/stuck-group.ts'
 import { type ClusterStatus, type GroupPosition, type PolledGroup } from './cluster-status.ts'
 
@@ -58,8 +58,15 @@ export function positionsOf(
   )
   const owners = new Map(owned.map((position) => [keyOf(position), position.memberId]))
   const earlier = new Map(previous?.positions.map((position) => [keyOf(position), position]))
+  const wholeTopics = lagsOnAllPartitions(described) ? offsets.map(({ topicId }) => topicId) : []
+  const unowned = [...new Set(wholeTopics)].flatMap(
+    (topicId) =>
+      topics.get(topicId)?.partitions.map((_, index) => {
+        return { topicId, partition: partitionIndex(index), committed: undefined }
+      }) ?? [],
+  )
   const all = new Map<string, FetchedOffset>(
-    [...owned, ...offsets].map((position) => [keyOf(position), position]),
+    [...owned, ...unowned, ...offsets].map((position) => [keyOf(position), position]),
   )
   return [...all].flatMap(([key, fetched]) => {
     const { topicId, partition, committed, shared, metadata, lag: shareLag } = fetched

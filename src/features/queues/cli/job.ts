@@ -270,7 +270,7 @@ async function withQueue<T>(
     if ((await client.admin.groups.describe(group)).type !== 'share')
       throw new CommandError(
         'FAILED',
-        `${group} is not a share group. To list the groups: sluice group list`,
+        `Group ${group} is not a share group. To list the groups: sluice group list`,
       )
     return work(client)
   })

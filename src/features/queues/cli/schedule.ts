@@ -341,7 +341,7 @@ async function remove(
   if (!(await withTopicAdmin(shell, topic, async ({ schedules }) => schedules.remove(topic, name))))
     throw new CommandError(
       'FAILED',
-      `${topic} has no schedule ${name}. To list the schedules: sluice schedule list`,
+      `Topic ${topic} has no schedule ${name}. To list the schedules: sluice schedule list`,
     )
   shell.printResult({ topic, name, outcome: 'removed' }, `Schedule ${name} of ${topic} is removed.`)
 }

@@ -4,8 +4,9 @@ import { counted } from '../../../base/counted.ts'
 import { scheduledCountMax } from '../core/api/scheduled.ts'
 import { type ScheduledRecord } from '../client/schedules/scheduled-admin.ts'
 import { withClientWarnIfStale } from '../../../app/cli/unavailable-nodes.ts'
-import { withMissingAcls } from '../../../app/cli/connect.ts'
-import { checkedIds, requireAllFound, withTopicAdmin } from './dlq.ts'
+import { withClient, withMissingAcls } from '../../../app/cli/connect.ts'
+import { cancelScheduled } from '../admin/cancel-scheduled.ts'
+import { checkedIds, requireAllFound } from './dlq.ts'
 import { recordCells, recordJson } from '../../../app/cli/records/record-cells.ts'
 import { type Client } from '../../../app/sdk/client.ts'
 import { withReadableFields } from '../../../app/operations/readable-previews.ts'
@@ -94,11 +95,17 @@ function changeAction(
     const isChosen = options.deduplicationId === true
     const ids = isChosen ? [...new Set(given)] : checkedIds(topic, given)
     let count = 0
-    await withTopicAdmin(shell, topic, async ({ scheduled }) => {
-      for (const id of ids)
-        if (await scheduled[method](isChosen ? { topic, deduplicationId: id } : id, { topic }))
-          count += 1
-    })
+    await withClient(shell, async (client) =>
+      withMissingAcls(client, { topics: [topic] }, async () => {
+        for (const id of ids) {
+          const selector = isChosen ? { topic, deduplicationId: id } : id
+          const isDone = await (method === 'cancel'
+            ? cancelScheduled(client, topic, selector)
+            : client.admin.scheduled.deliverNow(selector, { topic }))
+          if (isDone) count += 1
+        }
+      }),
+    )
     shell.printResult({ topic, count }, `${counted(count, 'record')} ${result}.`)
     requireAllFound({ topic, ids }, count)
   }

@@ -2,7 +2,8 @@
 import type { VNode } from 'preact'
 import type { QueueLimitsView } from '../core/views/job-views.ts'
 import { Loaded, Note } from '../../../console/components/basics.tsx'
-import { ChangeButton, numberField } from '../../../console/components/change.tsx'
+import { ChangeButton } from '../../../console/components/change.tsx'
+import type { Field } from '../../../console/fields.ts'
 import { count, interval } from '../../../console/format.ts'
 import { useQuery } from '../../../console/use-query.ts'
 
@@ -61,50 +62,65 @@ function SetLimits({
   readonly group: string
   readonly limits: QueueLimitsView
 }): VNode {
-  const field = (label: string, value: number | null = null) =>
-    ({ label, is: 'number', value: String(value ?? ''), hint: 'No limit' }) as const
-  const numberOf = (text: string): number | null => numberField('value', text).value ?? null
-  const rateOf = (maxText: string, intervalText: string): QueueLimitsView['rateLimit'] => {
-    const max = numberOf(maxText)
-    return max === null ? null : { max, intervalMs: numberOf(intervalText) ?? 1000 }
-  }
+  const field = (label: string, apiName: string, value: number | null = null) =>
+    ({ label, apiName, is: 'number', value: String(value ?? ''), hint: 'No limit' }) as const
+  const period = (
+    label: string,
+    apiName: 'rateLimit' | 'keyRateLimit',
+    maxName: string,
+  ): Field => ({
+    label,
+    apiName: `${apiName}.intervalMs`,
+    is: 'duration',
+    value: interval(limits[apiName]?.intervalMs ?? 1000),
+    isShown: (values) => values[maxName] !== '',
+    isNeeded: (values) => values[maxName] !== '',
+  })
+  const numberOf = (text: string): number | null => (text === '' ? null : Number(text))
+  const rateOf = (max: string, intervalMs: string): QueueLimitsView['rateLimit'] =>
+    max === '' ? null : { max: Number(max), intervalMs: Number(intervalMs) }
   return (
     <ChangeButton
       title="Set limits"
       endpoint="PATCH /groups/{group}/limits"
       fields={{
-        concurrency: field('Concurrency: jobs that all workers hold at once', limits.concurrency),
-        max: field('Rate: attempts that start in any period', limits.rateLimit?.max),
-        intervalMs: {
-          label: 'Period in milliseconds',
-          is: 'number',
-          value: String(limits.rateLimit?.intervalMs ?? 1000),
-          isShown: (values) => values['max'] !== '',
-        },
+        concurrency: field(
+          'Concurrency: jobs that all workers hold at once',
+          'concurrency',
+          limits.concurrency,
+        ),
+        max: field(
+          'Rate: attempts that start in any period',
+          'rateLimit.max',
+          limits.rateLimit?.max,
+        ),
+        period: period('Period: such as 1s or 10min', 'rateLimit', 'max'),
         keyConcurrency: field(
           `Per key: jobs of one key at once${limits.keyOrdered ? '. 1 keeps their order' : ''}`,
+          'keyConcurrency',
           limits.keyConcurrency,
         ),
-        keyMax: field('Attempts of one key that start in any period', limits.keyRateLimit?.max),
-        keyIntervalMs: {
-          label: 'Milliseconds in the period of a key',
-          is: 'number',
-          value: String(limits.keyRateLimit?.intervalMs ?? 1000),
-          isShown: (values) => values['keyMax'] !== '',
+        keyMax: field(
+          'Attempts per key: those that start in any period',
+          'keyRateLimit.max',
+          limits.keyRateLimit?.max,
+        ),
+        keyPeriod: period('Period per key', 'keyRateLimit', 'keyMax'),
+      }}
+      request={(
+        { concurrency, max, period: every, keyConcurrency, keyMax, keyPeriod },
+        isEdited,
+      ) => ({
+        name: group,
+        input: {
+          ...(isEdited('concurrency') && { concurrency: numberOf(concurrency) }),
+          ...((isEdited('max') || isEdited('period')) && { rateLimit: rateOf(max, every) }),
+          ...(isEdited('keyConcurrency') && { keyConcurrency: numberOf(keyConcurrency) }),
+          ...((isEdited('keyMax') || isEdited('keyPeriod')) && {
+            keyRateLimit: rateOf(keyMax, keyPeriod),
+          }),
         },
-      }}
-      request={(values) => {
-        const keyRateLimit = rateOf(values.keyMax, values.keyIntervalMs)
-        return {
-          name: group,
-          input: {
-            concurrency: numberOf(values.concurrency),
-            rateLimit: rateOf(values.max, values.intervalMs),
-            keyConcurrency: numberOf(values.keyConcurrency),
-            ...((keyRateLimit ?? limits.keyRateLimit) !== null && { keyRateLimit }),
-          },
-        }
-      }}
+      })}
     />
   )
 }

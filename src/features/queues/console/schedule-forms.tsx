@@ -1,50 +1,51 @@
-/** The dialogs that create, edit and pause a schedule. The edit form holds the whole definition, because a request replaces it. */
+/** The dialogs that create, edit and pause a schedule. */
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../../protocol/http/core/endpoints.ts'
 import type { ScheduleView } from '../core/views/schedule-views.ts'
 import type { JsonBytes } from '../../../protocol/http/core/views.ts'
 import { callApi } from '../../../console/api.ts'
-import {
-  ChangeButton,
-  EditButton,
-  numberField,
-  type Field,
-} from '../../../console/components/change.tsx'
-import { positionOf, time } from '../../../console/format.ts'
+import { ChangeButton, EditButton } from '../../../console/components/change.tsx'
+import type { Field, Values } from '../../../console/fields.ts'
+import { interval, positionOf, time } from '../../../console/format.ts'
 import { parseHeaders, recordForm } from '../../../console/records/record-form.ts'
 import { useSchemas } from '../../../console/console-feature.ts'
 
-const endpoint = 'PUT /topics/{topic}/schedules'
-
-type TimingName = 'cron' | 'timeZone' | 'every' | 'catchUp' | 'start' | 'end' | 'countMax' | 'group'
-type Timing = Pick<
-  EndpointRequest<typeof endpoint>,
-  | 'cron'
-  | 'timeZone'
-  | 'everyMs'
-  | 'catchUpMs'
-  | 'startAtMs'
-  | 'endAtMs'
-  | 'countMax'
-  | 'skipIfUnfinishedIn'
->
+/** How the text of each timing field is read. */
+const timingParsers = {
+  cron: String,
+  timeZone: String,
+  everyMs: Number,
+  catchUpMs: Number,
+  startAtMs: timeOf,
+  endAtMs: timeOf,
+  countMax: Number,
+  skipIfUnfinishedIn: String,
+}
+type TimingName = keyof typeof timingParsers
+type Timing = Pick<EndpointRequest<'PUT /topics/{topic}/schedules'>, TimingName>
+const timingNames = Object.keys(timingParsers) as readonly TimingName[]
 
 export function SetSchedule(): VNode {
   return (
     <ChangeButton
       isMain
       title="Set schedule"
-      endpoint={endpoint}
+      endpoint="PUT /topics/{topic}/schedules"
       fields={{
-        topic: { label: 'Topic', isNeeded: true },
+        topic: { label: 'Topic', is: 'name', isNeeded: true },
         name: {
           label: 'Name',
+          is: 'name',
           isNeeded: true,
           hint: 'An existing schedule with this name is replaced',
         },
         ...timingFields(undefined),
         key: { label: 'Key' },
-        value: { label: 'Value', is: 'lines', hint: 'JSON, if the topic has a schema' },
+        value: {
+          label: 'Value',
+          is: 'lines',
+          hint: 'JSON, if the topic has a schema or is a job queue',
+        },
         headers: { label: 'Headers', is: 'lines', hint: 'trace=x1' },
       }}
       request={({ topic, name, key, value, headers, ...timing }) => ({
@@ -78,18 +79,20 @@ export function EditSchedule({ topic, name }: Pick<ScheduleView, 'topic' | 'name
         ])
         const form = recordForm(schedule, schemas)
         return {
-          endpoint,
+          endpoint: 'PATCH /topics/{topic}/schedules',
           fields: { ...timingFields(schedule), ...form.fields },
-          request: (values) => {
-            const record = { headers: {}, key: null, ...form.read(values) }
+          request: (values, isEdited) => {
+            const record = { ...form.readEdits(values) }
             // The API would encode a string with the topic's latest schema.
-            for (const side of ['key', 'value'] as const)
-              if (record[`${side}SchemaId`] === undefined && schemas?.[side].length !== 0)
-                record[side] = asBase64(record[side])
-            return {
-              name: topic,
-              input: { name, logicalTypes: true, ...timingOf(values), ...record },
+            for (const side of ['key', 'value'] as const) {
+              const field = record[side]
+              const isRaw = record[`${side}SchemaId`] === undefined && schemas?.[side].length !== 0
+              if (typeof field === 'string' && isRaw) record[side] = asBase64(field)
             }
+            const edited = timingNames.filter(isEdited)
+            const unset = Object.fromEntries(edited.map((part) => [part, null]))
+            const timing = { ...unset, ...timingOf(values, edited) }
+            return { name: topic, input: { name, logicalTypes: true, ...timing, ...record } }
           },
         }
       }}
@@ -117,7 +120,7 @@ export function PauseSchedule({
 }
 
 function timingFields(schedule: ScheduleView | undefined): Record<TimingName, Field> {
-  const seconds = (ms: number | null = null): string => (ms === null ? '' : String(ms / 1000))
+  const duration = (ms: number | null = null): string => (ms === null ? '' : interval(ms))
   const shown = (atMs: number | null = null): string =>
     atMs === null ? '' : time(atMs).replace('.000', '')
   return {
@@ -131,63 +134,43 @@ function timingFields(schedule: ScheduleView | undefined): Record<TimingName, Fi
       value: schedule?.timeZone ?? '',
       hint: 'Such as Europe/Berlin. Default: UTC',
     },
-    every: {
-      label: 'Interval in seconds',
-      is: 'number',
-      value: seconds(schedule?.everyMs),
-      hint: 'Instead of a cron expression',
+    everyMs: {
+      label: 'Interval',
+      is: 'duration',
+      value: duration(schedule?.everyMs),
+      hint: 'Such as 30s or 2h, instead of a cron expression',
     },
-    catchUp: {
-      label: 'Catch-up window in seconds',
-      is: 'number',
-      value: seconds(schedule?.catchUpMs),
-      hint: 'How late a missed occurrence may be. Default: 366 days',
+    catchUpMs: {
+      label: 'Catch-up window',
+      is: 'duration',
+      value: duration(schedule?.catchUpMs),
+      hint: 'How late a missed occurrence may be. Default: 366d',
     },
-    start: {
+    startAtMs: {
       label: 'Start',
       value: shown(schedule?.startAtMs),
       hint: 'A local time, such as 2030-01-31 08:00. Default: now',
     },
-    end: { label: 'End', value: shown(schedule?.endAtMs), hint: 'Default: never' },
+    endAtMs: { label: 'End', value: shown(schedule?.endAtMs), hint: 'Default: never' },
     countMax: {
       label: 'Maximum count',
       is: 'number',
       value: String(schedule?.countMax ?? ''),
       hint: 'Default: no limit',
     },
-    group: {
+    skipIfUnfinishedIn: {
       label: 'Skip while unfinished in',
+      is: 'name',
       value: schedule?.skipIfUnfinishedIn ?? '',
       hint: 'A share group. Default: occurrences may overlap',
     },
   }
 }
 
-function timingOf({
-  cron,
-  timeZone,
-  every,
-  catchUp,
-  start,
-  end,
-  countMax,
-  group,
-}: Readonly<Record<TimingName, string>>): Timing {
-  const msOf = (text: string): number => {
-    if (!/^\s*\d+(\.\d{1,3})?\s*$/.test(text))
-      throw new Error(`${text} is not a number of seconds.`)
-    return Math.round(Number(text) * 1000)
-  }
-  return {
-    ...(cron !== '' && { cron }),
-    ...(timeZone !== '' && { timeZone }),
-    ...(every !== '' && { everyMs: msOf(every) }),
-    ...(catchUp !== '' && { catchUpMs: msOf(catchUp) }),
-    ...(start !== '' && { startAtMs: timeOf(start) }),
-    ...(end !== '' && { endAtMs: timeOf(end) }),
-    ...numberField('countMax', countMax),
-    ...(group !== '' && { skipIfUnfinishedIn: group }),
-  }
+/** Omits empty fields. */
+function timingOf(values: Values<TimingName>, names = timingNames): Timing {
+  const given = names.filter((name) => values[name] !== '')
+  return Object.fromEntries(given.map((name) => [name, timingParsers[name](values[name])]))
 }
 
 function timeOf(typed: string): number {
@@ -200,8 +183,7 @@ function timeOf(typed: string): number {
   throw new Error(`${typed} is not a time such as 2030-01-31 08:00.`)
 }
 
-function asBase64(field: JsonBytes): JsonBytes {
-  if (typeof field !== 'string') return field
+function asBase64(field: string): JsonBytes {
   const bytes = new TextEncoder().encode(field)
   return { base64: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')) }
 }

@@ -1,24 +1,32 @@
 /** The endpoints for the individual jobs of a queue, and for pausing and limiting its share group. */
 import { present } from '../../../base/assert.ts'
 import { commandLine } from '../../../base/command-line.ts'
-import { type JobView } from '../core/views/job-views.ts'
-import { configChanges } from '../../../client/admin/admin-types.ts'
+import { type JobView, type QueueLimitsView } from '../core/views/job-views.ts'
+import { keepsKeyOrder } from '../core/settings/queue-settings.ts'
 import { type JobInfo } from '../client/admin/jobs/job-types.ts'
 import { listedCountMax } from '../client/admin/jobs/job-lister.ts'
 import { configsOf } from '../client/admin/queue-limit-configs.ts'
-import { throwItemError } from '../../../client/cluster/lost-response.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { jobJson, jobSelectorOf } from '../admin/job-json.ts'
 import { withReadableFields } from '../../../app/operations/readable-previews.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
 import { requirePermission, VisibleStatus } from '../../../app/web/status/visible-status.ts'
-import { unwrap } from '../../../app/web/visible-topics.ts'
+import { planConfigs } from '../../../app/web/api/topics.ts'
 import { type Handlers, type PlannedChange, withoutResult } from '../../../app/web/api/handlers.ts'
 import { blockerOf } from '../admin/job-blocker.ts'
 import { countQueues } from '../admin/queue-counts.ts'
+import { requireScheduledChange } from './scheduled-writes.ts'
 
 /** One unavailable queue must not keep the page of all queues waiting. */
 const countTimeoutMs = 5000
+
+const limitLabels = {
+  concurrency: 'the concurrency',
+  rateLimit: 'the rate',
+  keyConcurrency: 'the concurrency per key',
+  keyRateLimit: 'the rate per key',
+} as const
+const limitNames = Object.keys(limitLabels) as readonly (keyof typeof limitLabels)[]
 
 export const jobHandlers = {
   'GET /jobs/counts': async ({ access }) => {
@@ -63,10 +71,12 @@ export const jobHandlers = {
     }
   },
 
-  'POST /topics/{topic}/jobs/retry': async ({ access, name: topic, input }) => {
+  'POST /topics/{topic}/jobs/retry': async ({ access, name: topic, input, isDryRun }) => {
     const { group, allGroups = false } = input
     await requirePermission(access, 'read', 'group', [group])
-    const { id, state, topic: level } = await jobOf(access, topic, input)
+    const job = await jobOf(access, topic, input)
+    const { id, state, topic: level } = job
+    const { queues } = access.client().admin
     const isInFlow = state === 'dead' && (await flowOf(access, topic, { group, id })) !== undefined
     const whyDead = isInFlow
       ? 'its parent no longer waits for it'
@@ -78,15 +88,20 @@ export const jobHandlers = {
       )
     if (state !== 'scheduled' && state !== 'retrying' && state !== 'dead') throw notRetried(state)
     if (state === 'dead' && !isInFlow) await requirePermission(access, 'write', 'topic', [level])
+    if (isDryRun && state === 'dead')
+      await queues.retryJob(topic, id, { group, allGroups, validateOnly: true })
+    if (state === 'scheduled' && (await flowOf(access, topic, { group, id })) === undefined)
+      await requireScheduledChange(access, level, 'retry')
     return {
       summary: isInFlow
         ? `Runs the dead job ${id} again, after those of its descendants that have failed.`
         : state === 'dead'
-          ? `Adds the dead job ${id} to ${level} again, with the same ID. ${allGroups ? 'Every group that reads that topic receives it.' : 'It is rejected if another group would receive it.'}`
+          ? `Adds the dead job ${id} to ${level} again, with the same ID. ${allGroups ? 'Every group that reads that topic receives it.' : 'No other group receives it.'}`
           : `Ends the wait of job ${id}, which is ${state}.`,
       command: commandLine('job retry', [topic, id], { group, 'all-groups': allGroups }),
+      target: targetOf(job, group),
       run: withoutResult(async () => {
-        const done = await access.client().admin.queues.retryJob(topic, id, { group, allGroups })
+        const done = await queues.retryJob(topic, id, { group, allGroups })
         if (!done.isRetried) throw notRetried(done.state)
       }),
     }
@@ -95,11 +110,14 @@ export const jobHandlers = {
   'POST /topics/{topic}/jobs/cancel': async ({ access, name: topic, input }) => {
     const { group } = input
     await requirePermission(access, 'read', 'group', [group])
-    const { id, state } = await jobOf(access, topic, input)
+    const job = await jobOf(access, topic, input)
+    const { id, state } = job
     const ended = (final = 'gone'): SluiceError =>
       new SluiceError('INVALID_ARGUMENT', `Job ${id} cannot be cancelled: it is already ${final}.`)
     const isInFlow = (await flowOf(access, topic, { group, id })) !== undefined
     if (state === 'completed' || (state === 'dead' && !isInFlow)) throw ended(state)
+    if (state === 'scheduled' && !isInFlow)
+      await requireScheduledChange(access, job.topic, 'cancel')
     const effects: Partial<Record<typeof state, string>> = {
       scheduled: ' No group will receive it.',
       running: ' Its handler is signaled to stop, and may still finish.',
@@ -107,6 +125,7 @@ export const jobHandlers = {
     return {
       summary: `Cancels job ${id}, which is ${state} in group ${group}.${effects[state] ?? ''}${isInFlow ? ' Its descendants are cancelled too, and its parent fails unless the job is optional.' : ''}`,
       command: commandLine('job cancel', [topic, id], { group }),
+      target: targetOf(job, group),
       run: withoutResult(async () => {
         const done = await access.client().admin.queues.cancelJob(topic, id, { group })
         if (!done.isCancelled) throw ended(done.state)
@@ -125,7 +144,24 @@ export const jobHandlers = {
     const { concurrency, rateLimit, keyConcurrency, keyRateLimit } = input
     const rateFlag = (rate: typeof rateLimit): string | undefined =>
       rate === null ? 'off' : rate && `${rate.max}/${rate.intervalMs}ms`
-    await validateConfigs(access, group, configsOf(input))
+    await planConfigs(access, { type: 'group', name: group }, configsOf(input))
+    const limits = await access.client().admin.queues.limits(group)
+    const changes = limitNames.flatMap((name) => {
+      const after = input[name]
+      if (after === undefined) return []
+      return `${limitLabels[name]} from ${limitText(limits[name] ?? null)} to ${limitText(after)}`
+    })
+    const endsOrder =
+      limits.keyConcurrency === 1 &&
+      keepsKeyOrder(limits) &&
+      keyConcurrency !== undefined &&
+      keyConcurrency !== 1
+    // @warning requested: The preview of a queue's limits says that the jobs of a key no longer run in order.
+    const warnings = endsOrder
+      ? [
+          `Queue ${group} is ordered by key. After this change, the jobs of one key run concurrently and in any order.`,
+        ]
+      : []
     const flags = {
       concurrency: concurrency === null ? 'off' : concurrency,
       rate: rateFlag(rateLimit),
@@ -133,7 +169,12 @@ export const jobHandlers = {
       'key-concurrency': keyConcurrency === null ? 'off' : keyConcurrency,
     }
     return {
-      summary: `Sets the limits of group ${group}. They apply to all its workers together.`,
+      summary:
+        changes.length === 0
+          ? `Keeps the limits of group ${group}.`
+          : `Changes ${changes.join(', and ')}. The limits of group ${group} apply to all its workers together.`,
+      ...(endsOrder && { warnings }),
+      target: { changes, endsOrder },
       command: commandLine('queue limits', [group], flags),
       run: withoutResult(async () => access.client().admin.queues.setLimits(group, input)),
     }
@@ -148,36 +189,35 @@ async function planPause(
   verb: 'pause' | 'resume',
   group: string,
 ): Promise<PlannedChange> {
-  await validateConfigs(access, group, {
-    'sluice.share.paused': verb === 'pause' ? 'true' : undefined,
-  })
+  const paused = { 'sluice.share.paused': verb === 'pause' ? 'true' : undefined }
+  const { before } = await planConfigs(access, { type: 'group', name: group }, paused)
   return {
     summary:
       verb === 'pause'
         ? `Stops delivering jobs to the workers of group ${group}. Running jobs finish.`
         : `Delivers jobs to the workers of group ${group} again.`,
     command: commandLine(`queue ${verb}`, [group]),
+    target: { before },
     run: withoutResult(async () => access.client().admin.queues[verb](group)),
   }
 }
 
-async function validateConfigs(
-  access: ClusterAccess,
-  name: string,
-  configs: Readonly<Record<string, string | undefined>>,
-): Promise<void> {
-  const resources = [
-    { resource: { type: 'group', name } as const, changes: configChanges(configs) },
-  ]
-  const response = unwrap(await access.request('alter-configs', { resources, validateOnly: true }))
-  throwItemError(response.resources[0]?.error)
+function limitText(limit: QueueLimitsView[keyof typeof limitLabels]): string {
+  if (limit === null) return 'no limit'
+  return typeof limit === 'number' ? String(limit) : `${limit.max} per ${limit.intervalMs} ms`
+}
+
+/** A `uniqueId` may lead to another job by now, and a dead job may have been retried and died again. */
+function targetOf(job: JobInfo, group: string): PlannedChange['target'] {
+  const { id, state, partition, offset, finishedAtMs } = job
+  return { group, id, state, partition, offset, finishedAtMs }
 }
 
 /** Every job is waiting for a group that does not exist, so a mistyped name must not get that far. */
 async function requireQueue(access: ClusterAccess, topic: string, group: string): Promise<void> {
   await requirePermission(access, 'read', 'topic', [topic])
   if ((await access.client().admin.groups.describe(group)).type !== 'share')
-    throw new SluiceError('GROUP_ID_NOT_FOUND', `${group} is not a share group.`)
+    throw new SluiceError('GROUP_ID_NOT_FOUND', `Group ${group} is not a share group.`)
 }
 
 async function jobOf(
@@ -194,7 +234,7 @@ async function jobOf(
   if (job !== undefined) return job
   throw new SluiceError(
     'RESOURCE_NOT_FOUND',
-    `${topic} has no job ${id}, or its status is no longer kept.`,
+    `Topic ${topic} has no job ${id}, or its status is no longer kept.`,
   )
 }
 

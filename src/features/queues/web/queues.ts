@@ -14,7 +14,11 @@ import {
   type EndpointCall,
   type Handlers,
   type PlannedChange,
+  withoutResult,
 } from '../../../app/web/api/handlers.ts'
+import { requirePermission } from '../../../app/web/status/visible-status.ts'
+import { cancelScheduled, findScheduled, retriedJobOf } from '../admin/cancel-scheduled.ts'
+import { requireScheduledChange } from './scheduled-writes.ts'
 
 /** Dead-letter records are counted by reading them on the broker's event loop, so the count has a time limit. */
 const countTimeoutMs = 5000
@@ -98,6 +102,7 @@ async function planDeadLetterChange(
     access,
     name,
     input: requested,
+    isDryRun,
   }: Omit<EndpointCall<'POST /topics/{topic}/queue/retry'>, 'request'>,
 ): Promise<PlannedChange> {
   const { id, reason, exactReason, all = false, allGroups = false } = requested
@@ -106,7 +111,7 @@ async function planDeadLetterChange(
     const message = 'Select the records in exactly one way: by id, reason, exactReason or all.'
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
-  const { deadLetters, scheduled } = access.client().admin
+  const { deadLetters } = access.client().admin
   const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
   const { count, records, snapshot } = await listDeadLetters(access, name, {
     ...selection,
@@ -115,35 +120,22 @@ async function planDeadLetterChange(
   const choice = { ...selection, snapshot }
   const flags = { reason, 'exact-reason': exactReason, all, 'all-groups': allGroups }
   const command = commandLine(`dlq ${verb}`, [name, ...(choice.ids ?? [])], flags)
-  if (count === 0 && id?.includes('-') === true) {
-    const run = async (): Promise<undefined> => {
-      if (await scheduled[verb === 'retry' ? 'deliverNow' : 'cancel'](id, { topic: name }))
-        return undefined
-      throw new SluiceError(
-        'RESOURCE_NOT_FOUND',
-        `Record ${id} is no longer scheduled: it was already delivered or deleted.`,
-      )
-    }
-    return {
-      summary:
-        verb === 'retry'
-          ? `Delivers the record ${id} now.`
-          : `Cancels the delivery of record ${id}.`,
-      command: commandLine(verb === 'retry' ? 'scheduled deliver' : 'scheduled cancel', [name, id]),
-      run,
-    }
-  }
+  if (count === 0 && id?.includes('-') === true)
+    return planScheduledChange(access, verb === 'retry' ? verb : 'cancel', { topic: name, id })
   if (count === 0)
-    throw new SluiceError('RESOURCE_NOT_FOUND', `${name} has no matching dead-letter record.`)
+    throw new SluiceError('RESOURCE_NOT_FOUND', `Topic ${name} has no matching dead-letter record.`)
+  if (isDryRun && verb === 'retry' && !allGroups)
+    await deadLetters.retry(name, { ...choice, validateOnly: true })
   const origins = [...new Set(records.map(({ topic }) => topic))].join(', ')
   const which = counted(count, 'dead-letter record')
   return {
     summary:
       verb === 'retry'
-        ? `Resends ${which} to ${origins}${count > records.length ? ' and any other source topics' : ''}. ${allGroups ? 'Every group that consumes those topics receives them.' : 'Nothing is sent if a group that did not fail would receive one.'}`
+        ? `Resends ${which} to ${origins}${count > records.length ? ' and any other source topics' : ''}. ${allGroups ? 'Every group that consumes those topics receives them.' : 'Only the group that failed receives each.'}`
         : `Deletes ${which}.`,
     command,
     snapshot,
+    target: { count, snapshot, reason, exactReason },
     run: async () => {
       if (verb === 'delete')
         return {
@@ -157,6 +149,39 @@ async function planDeadLetterChange(
         `${summary} ${done.incompleteCount} not retried: they hold only the location of the original record, which was too large for ${name} or was not copied by its share group.`,
       )
     },
+  }
+}
+
+async function planScheduledChange(
+  access: ClusterAccess,
+  action: 'retry' | 'cancel',
+  { topic, id }: { readonly topic: string; readonly id: string },
+): Promise<PlannedChange> {
+  await requireScheduledChange(access, topic, action)
+  const client = access.client()
+  const gone = new SluiceError(
+    'RESOURCE_NOT_FOUND',
+    `Record ${id} is no longer scheduled: it was already delivered or deleted.`,
+  )
+  const record = await findScheduled(client, topic, id)
+  if (record === undefined) throw gone
+  const job = action === 'cancel' ? retriedJobOf(record) : undefined
+  if (job !== undefined) await requirePermission(access, 'read', 'group', [job.group])
+  const ofJob =
+    job === undefined ? '' : ` It is the next attempt of job ${job.id}, which is cancelled too.`
+  return {
+    summary:
+      action === 'retry'
+        ? `Delivers the record ${id} now.`
+        : `Cancels the delivery of record ${id}.${ofJob}`,
+    command: commandLine(`scheduled ${action === 'retry' ? 'deliver' : action}`, [topic, id]),
+    target: { id },
+    run: withoutResult(async () => {
+      const isDone = await (action === 'retry'
+        ? client.admin.scheduled.deliverNow(id, { topic })
+        : cancelScheduled(client, topic, id))
+      if (!isDone) throw gone
+    }),
   }
 }
 

@@ -1,12 +1,23 @@
 /** The endpoints for schedules (repeating jobs). The leader of `__scheduled` validates every dry run. */
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
+import { isBytes } from '../../../base/builtin-types.ts'
 import { commandLine } from '../../../base/command-line.ts'
-import { catchUpMsDefault, timingIn, timingNames } from '../core/api/schedules.ts'
+import {
+  catchUpMsDefault,
+  type ScheduleTiming,
+  timingIn,
+  timingNames,
+} from '../core/api/schedules.ts'
 import { type EndpointRequest } from '../../../protocol/http/core/endpoints.ts'
-import { type ChangedSchedule, type ScheduleDetails } from '../client/schedules/schedule-admin.ts'
+import {
+  type ChangedSchedule,
+  type Schedule,
+  type ScheduleDetails,
+} from '../client/schedules/schedule-admin.ts'
 import { isAuthorizationError } from '../../../client/cluster/permissions.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import {
+  jsonBytes,
   jsonHeaders,
   recordOfJson,
   type RecordToSend,
@@ -24,12 +35,32 @@ import {
   type EndpointCall,
   type Handlers,
   type PlannedChange,
+  requirePlainName,
   withoutResult,
 } from '../../../app/web/api/handlers.ts'
 import { encodeFields } from '../../../app/web/api/produce.ts'
+import { targetChanged } from '../../../app/web/api/confirmations.ts'
+import { deadJobsTopic, queueOf } from '../../../cluster/ownership/core/names.ts'
+import { isJobValue } from '../core/schedule/repeating/schedule-change.ts'
 import { recordSchemas } from '../../admin.ts'
 
 type NewSchedule = EndpointRequest<'PUT /topics/{topic}/schedules'>
+type ScheduleEdit = EndpointRequest<'PATCH /topics/{topic}/schedules'>
+type RecordFields = Omit<NewSchedule, keyof ScheduleTiming>
+
+/** A stored schedule, if there is one. `details` is absent unless the caller may read it. */
+interface Current {
+  readonly schedule?: Schedule | undefined
+  readonly details?: ScheduleDetails
+}
+
+interface Upsert {
+  readonly input: NewSchedule
+  readonly record: Pick<RecordToSend, 'key' | 'value' | 'headers'>
+  readonly current: Current
+  /** The request has named every part that changes. */
+  readonly isEdit: boolean
+}
 
 export const scheduleHandlers = {
   // The guard of `list-schedules` omits topics that the caller may not describe.
@@ -46,28 +77,32 @@ export const scheduleHandlers = {
   },
 
   'PUT /topics/{topic}/schedules': async ({ access, name: topic, input }) => {
-    const { schedules } = access.client().admin
-    const { name } = input
     const record = await recordOf(access, topic, input)
-    const { key, value, headers = [] } = record
-    const definition = { ...timingIn(input), key, value, headers }
-    const preview = await schedules.upsert(topic, name, definition, { validateOnly: true })
-    const before = preview.outcome === 'created' ? undefined : await readable(access, preview)
-    const changed = before && changedParts(before, preview, record)
-    const warnings = [...replacementWarnings(preview, changed, input), ...ownerWarnings(preview)]
-    const list =
-      changed === undefined || changed.length === 0
-        ? ''
-        : ` (${changed.map((part) => partNames[part]).join(', ')})`
-    return {
-      summary: scheduleSummary(preview, `will be ${preview.outcome}${list}`),
-      command: commandOf(topic, input, before && changed && { before, changed }),
-      ...(warnings.length > 0 && { warnings }),
-      run: async () => {
-        const done = await schedules.upsert(topic, name, definition)
-        return { summary: scheduleSummary(done, `is ${done.outcome}`) }
-      },
+    const current = await currentOf(access, topic, input.name)
+    if (current.schedule === undefined) requirePlainName('schedule', input.name)
+    return planUpsert(access, topic, { input, record, current, isEdit: false })
+  },
+
+  'PATCH /topics/{topic}/schedules': async ({ access, name: topic, input: edit }) => {
+    const { name, key, value, headers } = edit
+    const before = await access.client().admin.schedules.get(topic, name)
+    const timing = editedTiming(before, edit)
+    const given = await recordOf(access, topic, { ...edit, value: value ?? null })
+    const record = {
+      key: key === undefined ? before.key : given.key,
+      value: value === undefined ? before.value : given.value,
+      headers: headers === undefined ? before.headers : (given.headers ?? []),
     }
+    // The command may not show stored contents, which `http.records.enable` can hide.
+    const hidden = { base64: '' }
+    const kept = {
+      key: before.key === undefined ? null : hidden,
+      value: hidden,
+      headers: Object.fromEntries(before.headers.map((header) => [header.name, hidden])),
+    }
+    const input = { ...kept, ...withoutTiming(edit), ...timing }
+    const current = { schedule: before, details: before }
+    return planUpsert(access, topic, { input, record, current, isEdit: true })
   },
 
   'POST /topics/{topic}/schedules/pause': async (call) => planPause('pause', call),
@@ -79,6 +114,7 @@ export const scheduleHandlers = {
     return {
       summary: scheduleSummary(preview, 'will write one record now'),
       command: commandLine('schedule run', [topic, name]),
+      target: targetOf(access, topic, await currentOf(access, topic, name)),
       run: async () => ({
         summary: scheduleSummary(await schedules.runNow(topic, name), 'has run'),
       }),
@@ -88,10 +124,11 @@ export const scheduleHandlers = {
   'POST /topics/{topic}/schedules/remove': async ({ access, name: topic, input: { name } }) => {
     const { schedules } = access.client().admin
     if (!(await schedules.remove(topic, name, { validateOnly: true })))
-      throw new SluiceError('RESOURCE_NOT_FOUND', `${topic} has no schedule ${name}.`)
+      throw new SluiceError('RESOURCE_NOT_FOUND', `Topic ${topic} has no schedule ${name}.`)
     return {
       summary: `Removes the schedule ${name} of ${topic}. Records that it has produced are kept.`,
       command: commandLine('schedule remove', [topic, name]),
+      target: targetOf(access, topic, await currentOf(access, topic, name)),
       run: withoutResult(async () => schedules.remove(topic, name)),
     }
   },
@@ -112,23 +149,107 @@ const partNames = {
 } as const
 type Part = keyof typeof partNames
 
-/** Returns the stored definition, unless the caller may not read it. */
-async function readable(
+async function planUpsert(
   access: ClusterAccess,
-  { topic, name }: ChangedSchedule,
-): Promise<ScheduleDetails | undefined> {
-  try {
-    return await access.client().admin.schedules.get(topic, name)
-  } catch (cause) {
-    if (isAuthorizationError(cause)) return undefined
-    throw cause
+  topic: string,
+  { input, record, current, isEdit }: Upsert,
+): Promise<PlannedChange> {
+  const { schedules } = access.client().admin
+  const { name } = input
+  const { key, value, headers = [] } = record
+  const definition = { ...timingIn(input), key, value, headers }
+  const preview = await schedules.upsert(topic, name, definition, { validateOnly: true })
+  if (isEdit && preview.outcome === 'created') throw targetChanged()
+  const before = current.details
+  const changed = before && changedParts(before, preview, record)
+  // @warning none: Collects those of the three functions.
+  const warnings = [
+    ...(isEdit ? [] : replacementWarnings(preview, changed, input)),
+    ...valueWarnings(access, topic, value),
+    ...ownerWarnings(preview),
+  ]
+  const list =
+    changed === undefined || changed.length === 0
+      ? ''
+      : ` (${changed.map((part) => partNames[part]).join(', ')})`
+  return {
+    summary: scheduleSummary(preview, `will be ${preview.outcome}${list}`),
+    command: commandOf(topic, input, before && changed && { before, changed }),
+    ...(warnings.length > 0 && { warnings }),
+    target: targetOf(access, topic, current),
+    run: async () => {
+      const done = await schedules.upsert(topic, name, definition)
+      return { summary: scheduleSummary(done, `is ${done.outcome}`) }
+    },
   }
+}
+
+async function currentOf(access: ClusterAccess, topic: string, name: string): Promise<Current> {
+  const { schedules } = access.client().admin
+  try {
+    const details = await schedules.get(topic, name)
+    return { schedule: details, details }
+  } catch (cause) {
+    if (cause instanceof SluiceError && cause.code === 'RESOURCE_NOT_FOUND') return {}
+    if (!isAuthorizationError(cause)) throw cause
+    const all = await schedules.list()
+    return { schedule: all.find((one) => one.topic === topic && one.name === name) }
+  }
+}
+
+/** The definition, without the state that each occurrence changes. */
+function targetOf(
+  access: ClusterAccess,
+  topic: string,
+  { schedule, details }: Current,
+): PlannedChange['target'] {
+  return {
+    topicId: access.shared.listen.topics?.idOf(topic),
+    schedule: schedule && [
+      schedule.name,
+      timingIn(schedule),
+      schedule.isPaused,
+      schedule.valueBytes,
+    ],
+    record: details && [
+      jsonBytes(details.key),
+      jsonBytes(details.value),
+      jsonHeaders(details.headers),
+    ],
+  }
+}
+
+/** A cron expression replaces an interval, and an interval replaces the expression with its time zone. */
+function editedTiming(before: Schedule, edit: ScheduleEdit): ScheduleTiming {
+  const replaced = {
+    ...(typeof edit.cron === 'string' && { everyMs: null }),
+    ...((typeof edit.everyMs === 'number' || edit.cron === null) && { cron: null, timeZone: null }),
+  }
+  const merged = Object.entries({ ...timingIn(before), ...replaced, ...edit })
+  return timingIn(Object.fromEntries(merged.filter(([, value]) => value !== null)))
+}
+
+function withoutTiming(edit: ScheduleEdit): Omit<ScheduleEdit, keyof ScheduleTiming> {
+  const others = Object.entries(edit).filter(([part]) => !timingNames.some((one) => one === part))
+  return { ...Object.fromEntries(others), name: edit.name }
+}
+
+// @warning requested: The preview of a schedule says that the workers of a job queue cannot read its value.
+/** The broker rejects such a value only if the queue has stored options. Without them, only its topics suggest a queue. */
+function valueWarnings(access: ClusterAccess, topic: string, value: unknown): readonly string[] {
+  const dead = deadJobsTopic(queueOf(topic))
+  const mayBeQueue =
+    access.shared.listen.topics?.idOf(dead) !== undefined && access.canDescribe('topic', dead)
+  if (!mayBeQueue || (isBytes(value) && isJobValue(value))) return []
+  return [
+    `The value is not JSON. If ${topic} is a job queue, every job of this schedule will be dead.`,
+  ]
 }
 
 function changedParts(
   before: ScheduleDetails,
   after: ChangedSchedule,
-  record: RecordToSend,
+  record: Upsert['record'],
 ): readonly Part[] {
   const timing = timingNames.filter((part) => before[part] !== after[part])
   const sides = (['key', 'value'] as const).filter((side) => {
@@ -165,7 +286,7 @@ function replacementWarnings(
 async function recordOf(
   access: ClusterAccess,
   topic: string,
-  input: NewSchedule,
+  input: RecordFields,
 ): Promise<RecordToSend> {
   await requirePermission(access, 'write', 'topic', [topic])
   const record = { ...input }
@@ -197,6 +318,7 @@ async function planPause(
   return {
     summary: scheduleSummary(preview, `will be ${state}`),
     command: commandLine(`schedule ${verb}`, [topic, name]),
+    target: targetOf(access, topic, await currentOf(access, topic, name)),
     run: async () => ({
       summary: scheduleSummary(await schedules[verb](topic, name), `is ${state}`),
     }),
@@ -226,7 +348,7 @@ function commandOf(
     [`${side}-message`]: input[`${side}Message`],
     'logical-types': input.logicalTypes,
   })
-  const newHeaders = Object.entries(headers).filter(
+  const newHeaders = Object.entries(has('headers') ? headers : {}).filter(
     ([header, values]) =>
       !isEdit || JSON.stringify([values].flat()) !== JSON.stringify([old.get(header)].flat()),
   )

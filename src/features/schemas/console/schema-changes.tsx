@@ -1,7 +1,8 @@
 /** The dialogs that register a schema and change a compatibility level. The dry run of a registration is its check. */
 import type { VNode } from 'preact'
 import type { SubjectView, VersionRow } from '../endpoints.ts'
-import { ChangeButton, parsePairs } from '../../../console/components/change.tsx'
+import { ChangeButton } from '../../../console/components/change.tsx'
+import { parsePairs } from '../../../console/fields.ts'
 import { link } from '../../../console/route.ts'
 import { layoutOf, referenceLines, typeNames } from './schema-text.ts'
 
@@ -32,6 +33,7 @@ export function RegisterButton({ from }: { readonly from?: SubjectView }): VNode
       fields={{
         name: {
           label: 'Subject',
+          is: 'name',
           value: subject,
           hint: 'orders-value',
           isNeeded: true,
@@ -74,6 +76,18 @@ export function RegisterButton({ from }: { readonly from?: SubjectView }): VNode
         },
       })}
       next={({ name }) => link(['schemas', name])}
+    />
+  )
+}
+
+export function DeleteSubjectButton({ subject }: { readonly subject: string }): VNode {
+  return (
+    <ChangeButton
+      isDangerous
+      title="Delete subject"
+      endpoint="DELETE /subjects/{subject}"
+      request={() => ({ name: subject })}
+      next={() => link(['schemas'])}
     />
   )
 }

@@ -13,7 +13,12 @@ import { Table } from '../../../console/components/table.tsx'
 import { counted, escapeControls } from '../../../console/format.ts'
 import { link, route, updateQuery } from '../../../console/route.ts'
 import { SchemaCard } from './schema-card.tsx'
-import { CompatibilityButton, levelMeanings, RegisterButton } from './schema-changes.tsx'
+import {
+  CompatibilityButton,
+  DeleteSubjectButton,
+  levelMeanings,
+  RegisterButton,
+} from './schema-changes.tsx'
 import { SchemaDiff } from './schema-diff.tsx'
 import { typeNames } from './schema-text.ts'
 import { SubjectLink, VersionTable } from './version-table.tsx'
@@ -57,6 +62,9 @@ export function Subject(props: { readonly name: string; readonly tab: string | u
           <>
             <RegisterButton from={view} />
             <CompatibilityButton level={view.compatibility} subject={name} />
+            {view.versions.some(({ isDeleted }) => !isDeleted) && (
+              <DeleteSubjectButton subject={name} />
+            )}
           </>
         )}
       </PageHeader>

@@ -7,7 +7,18 @@ import {
   type SubjectVersion,
   topicOfSubject,
 } from '../core/api/schemas.ts'
-import { validateSubject } from '../core/registry/registration.ts'
+import {
+  rejectIdInMode,
+  rejectReadOnlyMode,
+  validateSubject,
+} from '../core/registry/registration.ts'
+import { isRegistryTopic } from '../core/schemas-topic.ts'
+import { SchemaValidation } from '../broker/schema-validation.ts'
+import { counted } from '../../../base/counted.ts'
+import { throwItemError } from '../../../client/cluster/lost-response.ts'
+import { reject } from '../../../protocol/core/api/error-code.ts'
+import { batchHeaderBytes } from '../../../protocol/core/record/batch-header.ts'
+import { type SchemaHooks } from '../../../app/web/web-hooks.ts'
 import { subjectOf } from '../../../protocol/core/record/schema-id.ts'
 import { commandLine, shellWord } from '../../../base/command-line.ts'
 import { type SubjectView, type VersionRow } from '../endpoints.ts'
@@ -15,7 +26,12 @@ import { SluiceError } from '../../../client/errors.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
 import { requirePermission } from '../../../app/web/status/visible-status.ts'
 import { topicOf, unwrap } from '../../../app/web/visible-topics.ts'
-import { type Handlers, type PlannedChange, withoutResult } from '../../../app/web/api/handlers.ts'
+import {
+  type Handlers,
+  type PlannedChange,
+  requirePlainName,
+  withoutResult,
+} from '../../../app/web/api/handlers.ts'
 
 /** The equivalent CLI command includes a schema up to this length. A longer one is referred to as a file. */
 const inlineLengthMax = 2000
@@ -66,13 +82,33 @@ export const schemaHandlers = {
     const topic = topicOfSubject(subject)
     if (topic !== undefined) await requirePermission(access, 'write', 'topic', [topic])
     return {
-      summary: await checkRegistration(access, subject, schema),
+      ...(await checkRegistration(access, subject, schema)),
       command: registrationCommand(subject, schema),
       run: async () => {
         const request = { subject, schema, normalize: false }
         const { version, id } = unwrap(await access.request('register-schema', request)).registered
         return { summary: `The schema is version ${version} of ${subject}, with ID ${id}.` }
       },
+    }
+  },
+
+  'DELETE /subjects/{subject}': async ({ access, name: subject }) => {
+    await requireOnSubject(access, subject, 'delete')
+    const versions = await listVersions(access, { subject })
+    throwItemError(rejectReadOnlyMode((await settingsFor(access, subject)).mode, subject))
+    for (const { version } of versions) {
+      const referring = await listVersions(access, { subject, version, isReferring: true })
+      const other = referring.find((one) => one.subject !== subject)
+      if (other === undefined) continue
+      const message = `Version ${other.version} of ${other.subject} refers to ${subject}: delete that version first.`
+      throw new SluiceError('SCHEMA_IS_REFERENCED', message)
+    }
+    const request = { subject, isPermanent: false }
+    return {
+      summary: `Deletes the subject ${subject} with ${counted(versions.length, 'version')}, and its compatibility level. Records with their schema IDs can still be read.`,
+      command: commandLine('schema delete', [subject]),
+      target: { versions: versions.map(rowOf) },
+      run: withoutResult(async () => unwrap(await access.request('delete-schemas', request))),
     }
   },
 
@@ -100,6 +136,31 @@ export async function liveVersions(
   return unwrap(outcome).versions.map(rowOf)
 }
 
+export const rejectWrite: SchemaHooks<ClusterAccess>['rejectWrite'] = async (
+  access,
+  { topic, config, batch },
+) => {
+  if (isRegistryTopic(access.shared.configView().image, topic))
+    return reject(
+      'INVALID_TOPIC_EXCEPTION',
+      `Topic ${topic} is written only by the schema registry.`,
+    )
+  const validation = new SchemaValidation(access.shared.started.ports.clock, async (subject) =>
+    access.request('list-schemas', { subject }),
+  )
+  const { deadlineAtMs } = access.context()
+  const plain = batch.subarray(batchHeaderBytes)
+  const rejection = await validation.validate({
+    topic,
+    config,
+    bytes: batch,
+    at: 0,
+    plain,
+    deadlineAtMs,
+  })
+  return rejection && { ...rejection, message: `The batch ${rejection.message}` }
+}
+
 async function listVersions(
   access: ClusterAccess,
   which: Apis['list-schemas']['request'],
@@ -118,12 +179,32 @@ function settingsOf({
   return { compatibility, mode }
 }
 
+async function settingsFor(
+  access: ClusterAccess,
+  subject: string | undefined,
+): Promise<Pick<SubjectView, 'compatibility' | 'mode'>> {
+  const request = subject === undefined ? {} : { subject }
+  return settingsOf(unwrap(await access.request('describe-schema-registry', request)))
+}
+
+/** A subject without a topic is shared, and needs `alter` on the cluster. */
+async function requireOnSubject(
+  access: ClusterAccess,
+  subject: string | undefined,
+  operation: 'delete' | 'alter-configs',
+): Promise<void> {
+  const topic = topicOfSubject(subject ?? '')
+  await (topic === undefined
+    ? requirePermission(access, 'alter', 'cluster')
+    : requirePermission(access, operation, 'topic', [topic]))
+}
+
 /** Returns what the registration would do. Throws `SluiceError` with one line per incompatibility. */
 async function checkRegistration(
   access: ClusterAccess,
   subject: string,
   schema: SchemaText,
-): Promise<string> {
+): Promise<Pick<PlannedChange, 'summary' | 'target'>> {
   const { compatibility, problems } = unwrap(
     validateSubject(subject) ?? (await access.request('check-schema', { subject, schema })),
   )
@@ -131,18 +212,27 @@ async function checkRegistration(
     const heading = `The schema is incompatible with ${subject}, whose compatibility level is ${compatibility}.`
     throw new SluiceError('INCOMPATIBLE_SCHEMA', [heading, ...problems].join('\n'))
   }
-  if ((await liveVersions(access, subject)).length === 0)
-    return `The schema is valid. Creates the subject ${subject} with it.`
-  const request = { subject, schema, normalize: false, withDeleted: false }
-  const known = await access.request('look-up-schema', request)
-  if (known.ok)
-    return `The schema is already version ${known.value.found.version} of ${subject}. Nothing changes.`
-  if (known.code !== 'SCHEMA_NOT_FOUND') unwrap(known)
+  const latest = (await liveVersions(access, subject)).at(-1)
+  const target = { latest, compatibility }
+  if (latest === undefined) requirePlainName('subject', subject)
+  else {
+    const request = { subject, schema, normalize: false, withDeleted: false }
+    const known = await access.request('look-up-schema', request)
+    if (known.ok) {
+      const summary = `The schema is already version ${known.value.found.version} of ${subject}. Nothing changes.`
+      return { summary, target }
+    }
+    if (known.code !== 'SCHEMA_NOT_FOUND') unwrap(known)
+  }
+  const { mode } = await settingsFor(access, subject)
+  throwItemError(rejectIdInMode(mode, subject) ?? rejectReadOnlyMode(mode, subject))
+  if (latest === undefined)
+    return { summary: `The schema is valid. Creates the subject ${subject} with it.`, target }
   const result =
     compatibility === 'NONE'
       ? 'Compatibility is not checked, because the level is NONE.'
       : `The schema is compatible (${compatibility}).`
-  return `${result} Registers a new version of ${subject}.`
+  return { summary: `${result} Registers a new version of ${subject}.`, target }
 }
 
 function registrationCommand(subject: string, { type, text, references }: SchemaText): string {
@@ -162,18 +252,18 @@ async function planCompatibility(
   compatibility: CompatibilityLevel,
   subject?: string,
 ): Promise<PlannedChange> {
-  const topic = topicOfSubject(subject ?? '')
-  await (topic === undefined
-    ? requirePermission(access, 'alter', 'cluster')
-    : requirePermission(access, 'alter-configs', 'topic', [topic]))
+  await requireOnSubject(access, subject, 'alter-configs')
   const of = subject === undefined ? {} : { subject }
-  const before = settingsOf(unwrap(await access.request('describe-schema-registry', of)))
+  const before = await settingsFor(access, subject)
+  throwItemError(subject === undefined ? undefined : validateSubject(subject))
+  throwItemError(rejectReadOnlyMode(before.mode, subject))
   const request = { ...of, settings: { compatibility }, isForced: false }
   return {
     summary: `Sets the compatibility level of ${subject ?? 'all subjects without their own level'} to ${compatibility}. It is ${before.compatibility} now. Existing versions are not checked again.`,
     command: commandLine('schema config', subject === undefined ? [] : [subject], {
       compatibility,
     }),
+    target: before,
     run: withoutResult(async () => unwrap(await access.request('configure-schemas', request))),
   }
 }

@@ -79,9 +79,14 @@ async function plan(
 ): Promise<PlannedChange> {
   await requirePermission(access, tableActionOperations[action], 'topic', [topicOfTable(name)])
   const { tables } = access.client().admin
+  const table = await tables.describe(name)
+  const paused = table.partitions.flatMap(({ partition, pause }) =>
+    pause === undefined ? [] : { partition, pause },
+  )
   return {
-    summary: describeTableAction(await tables.describe(name), action),
+    summary: describeTableAction(table, action),
     command: commandLine(`table ${action}`, [name]),
+    target: { topicId: table.topicId, ...(action === 'resume' && { paused }) },
     run: withoutResult(async () => tables[action](name)),
   }
 }

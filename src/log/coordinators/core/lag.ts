@@ -21,3 +21,15 @@ export function consumerLag(offsets: {
 export function missedOffsets(committed: number, logStart: number): number {
   return Math.max(0, logStart - committed)
 }
+
+/**
+ * Whether a group's lag includes every partition of the topics for which it has offsets, such as one that was added after
+ * its consumers stopped. Members are assigned all partitions, but a group that never had any may read only some.
+ */
+export function lagsOnAllPartitions(group: {
+  readonly type: string
+  readonly protocolType: string
+  readonly members: readonly unknown[]
+}): boolean {
+  return group.type !== 'share' && group.protocolType !== '' && group.members.length === 0
+}

@@ -1,5 +1,5 @@
 /** How an endpoint of the JSON API is declared, in `endpoints.ts` here and in that of each feature. */
-import { object, type Schema } from './json-schema.ts'
+import { described, flag, type Json, object, type Schema, text } from './json-schema.ts'
 import { changeView, type ChangeView } from './views.ts'
 
 export interface Endpoint {
@@ -24,6 +24,23 @@ export interface Row<T, G, K> {
 }
 
 export const emptyObject = object({})
+
+/** The query parameters of every change. */
+export const changeQuery = object(
+  {},
+  {
+    dryRun: described('Previews the change without applying it.', flag),
+    previewId: described(
+      'From a dry run. Applies the change at most once, and only if its target is as that dry run found it.',
+      text,
+    ),
+    repeat: described(
+      'With previewId, after a lost response: returns the outcome of the earlier request, and applies nothing.',
+      flag,
+    ),
+  },
+)
+export type ChangeQuery = Json<typeof changeQuery>
 
 export function plainEndpoint<T, G>(
   summary: string,

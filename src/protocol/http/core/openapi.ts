@@ -1,7 +1,7 @@
 /** Generates the OpenAPI 3.1 document from the endpoint table. */
 import { endpoints } from './endpoints.ts'
-import { type Endpoint } from './endpoint.ts'
-import { flag, type Schema, text } from './json-schema.ts'
+import { changeQuery, type Endpoint } from './endpoint.ts'
+import { type Schema, text } from './json-schema.ts'
 import { errorView } from './views.ts'
 
 export function openApiDocument(): object {
@@ -33,15 +33,10 @@ function operationOf(
   { summary, takes, gives, kind }: Endpoint,
 ): object {
   const { properties = {}, additionalProperties } = takes
-  const inQuery = method === 'GET' ? Object.entries(properties) : []
+  const query = method === 'GET' ? takes : kind === 'change' ? changeQuery : undefined
+  const inQuery = Object.entries(query?.properties ?? {})
   const hasBody =
     method !== 'GET' && (Object.keys(properties).length > 0 || additionalProperties !== undefined)
-  const dryRun = {
-    name: 'dryRun',
-    in: 'query',
-    schema: flag,
-    description: 'Previews the change without applying it.',
-  }
   const events = 'follow' in properties && { 'text/event-stream': { schema: text } }
   return {
     operationId: `${method.toLowerCase()}${path.replaceAll(/\W+(\w?)/g, (_, first: string) => first.toUpperCase())}`,
@@ -62,7 +57,6 @@ function operationOf(
         description,
         schema,
       })),
-      ...(kind === 'change' ? [dryRun] : []),
     ],
     ...(hasBody && { requestBody: { required: true, content: contentOf(takes) } }),
     responses: {

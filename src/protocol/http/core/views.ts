@@ -544,6 +544,7 @@ export const changeView = object(
     command: described('The equivalent CLI command.', text),
   },
   {
+    previewId: described('For a dry run: send it in the query of the change.', text),
     warnings: described(
       'For a dry run: likely mistakes that do not prevent the change.',
       list(text),

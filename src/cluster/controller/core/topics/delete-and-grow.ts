@@ -25,12 +25,8 @@ import { firstOf } from '../feature-rules.ts'
 import { type MetadataRecord } from '../../../metadata/core/records/record.ts'
 
 type PartitionIncrease = CreatePartitionsRequest['topics'][number]
+type RulesView = Pick<ClusterView, 'image' | 'features'>
 type IncreaseResult = CreatePartitionsResponse['topics'][number]
-
-const deletionDisabled = {
-  code: 'TOPIC_DELETION_DISABLED',
-  message: 'Topic deletion is disabled: delete.topic.enable is false.',
-} as const
 
 /** Deletes each topic independently. */
 export function decideDeleteTopics(
@@ -38,16 +34,9 @@ export function decideDeleteTopics(
   request: DeleteTopicsRequest,
 ): Decision<DeleteTopicsResponse> {
   const draft = new Draft(view)
-  const mayDelete = view.nodeConfig.settings['delete.topic.enable']
   const expectedIds = new Map(request.expectedIds?.map(({ name, topicId }) => [name, topicId]))
   const topics = request.names.map((name) => {
-    if (!mayDelete) return { name, error: deletionDisabled }
-    const topic = isInternalTopic(name)
-      ? rejectInternal(name, 'it cannot be deleted')
-      : (rejectReshaping(view, name, 'be deleted') ??
-        rejectOtherId(view, name, expectedIds.get(name)) ??
-        rejectIfProtected(name, view.image.configs.get(topicResource(name))) ??
-        findTopic(draft, name))
+    const topic = rejectDeletion(view, name, expectedIds.get(name)) ?? findTopic(draft, name)
     if ('code' in topic) return { name, error: { code: topic.code, message: topic.message } }
     draft.add(deletionRecords(view, topic))
     return { name }
@@ -55,9 +44,28 @@ export function decideDeleteTopics(
   return decided(draft.records(), { topics })
 }
 
+/** The rules for deleting an existing topic. A broker applies them too, to preview a deletion. */
+export function rejectDeletion(
+  view: RulesView & Pick<ClusterView, 'nodeConfig'>,
+  name: string,
+  expectedId?: TopicId,
+): Rejection | undefined {
+  if (!view.nodeConfig.settings['delete.topic.enable'])
+    return reject(
+      'TOPIC_DELETION_DISABLED',
+      'Topic deletion is disabled: delete.topic.enable is false.',
+    )
+  if (isInternalTopic(name)) return rejectInternal(name, 'it cannot be deleted')
+  return (
+    rejectReshaping(view, name, 'be deleted') ??
+    rejectOtherId(view, name, expectedId) ??
+    rejectIfProtected(name, view.image.configs.get(topicResource(name)))
+  )
+}
+
 /** The features’ rejection of deleting a topic or adding partitions to it. `what` completes "it cannot …". */
 export function rejectReshaping(
-  { image, features }: ClusterView,
+  { image, features }: RulesView,
   name: string,
   what: string,
 ): Rejection | undefined {
@@ -75,7 +83,7 @@ export function deletionRecords(
 }
 
 function rejectOtherId(
-  { image }: ClusterView,
+  { image }: RulesView,
   name: string,
   expectedId: TopicId | undefined,
 ): Rejection | undefined {

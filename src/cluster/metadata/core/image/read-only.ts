@@ -12,10 +12,10 @@ export function rejectMirrorWrite(
   if (mirrored === undefined || mirrored.phase === 'promoted') return undefined
   const name = topics.get(id)?.name ?? id
   // The error is retriable, because this broker may learn that the promotion is complete just after the producer does.
-  if (mirrored.phase === 'promoting') return reject('NOT_READY', `${name} is being promoted`)
+  if (mirrored.phase === 'promoting') return reject('NOT_READY', `topic ${name} is being promoted`)
   const from = mirrors.sources.get(mirrored.sourceId)?.settings.from ?? mirrored.sourceId
   return reject(
     'POLICY_VIOLATION',
-    `${name} is a read-only mirror of the topic at ${from}. Produce to the source, or promote the topic: sluice mirror promote --topics ${name}`,
+    `topic ${name} is a read-only mirror of the topic at ${from}. Produce to the source, or promote the topic: sluice mirror promote --topics ${name}`,
   )
 }

@@ -477,7 +477,7 @@ function changedSchedule(change: Change, response: ChangeScheduleResponse): Chan
 }
 
 function notFound({ topic, schedule }: Pick<Change, 'topic' | 'schedule'>): SluiceError {
-  const message = `${topic} has no schedule ${schedule}. To list the schedules: sluice schedule list`
+  const message = `topic ${topic} has no schedule ${schedule}. To list the schedules: sluice schedule list`
   return new SluiceError('RESOURCE_NOT_FOUND', message)
 }
 

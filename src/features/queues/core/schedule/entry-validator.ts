@@ -108,7 +108,10 @@ export class EntryValidator {
     const rejection = this.authorize(caller, 'write', name)
     if (rejection !== undefined) return rejection
     if (isInternalTopic(name) || this.#context.schemas?.isRegistryTopic(name) === true)
-      return reject('INVALID_RECORD', `${name} is an internal topic that only brokers can write to`)
+      return reject(
+        'INVALID_RECORD',
+        `topic ${name} is an internal topic that only brokers can write to`,
+      )
     const id = this.image.topicIds.get(name)
     const topic = id === undefined ? undefined : this.image.topics.get(id)
     if (topic === undefined)
@@ -136,7 +139,10 @@ export class EntryValidator {
       return reject('MESSAGE_TOO_LARGE', message)
     }
     if (key === undefined && isCompacted(config))
-      return reject('INVALID_RECORD', `${topic} is compacted and requires a key in every record`)
+      return reject(
+        'INVALID_RECORD',
+        `topic ${topic} is compacted and requires a key in every record`,
+      )
     // Only the presence of a schema ID is checked here, which needs no registry.
     for (const side of sides) {
       const bytes = entry[side]

@@ -30,41 +30,59 @@ export const scheduleQuery = object(
   { logicalTypes: described('Shows Avro decimals, dates and times as readable strings.', flag) },
 )
 
+const timingOptions = {
+  cron: described('A cron expression with five fields, or six with seconds first.', text),
+  timeZone: described(
+    'The IANA time zone of cron, or an offset such as +05:30. Default: UTC.',
+    text,
+  ),
+  everyMs: described('Instead of cron: an interval of at least 1000.', integer),
+  catchUpMs: described(
+    'How late a missed occurrence may be and still get a record. Default: 366 days.',
+    integer,
+  ),
+  startAtMs: described(
+    'No occurrence is before this time. With everyMs, it is the first.',
+    integer,
+  ),
+  endAtMs: described('No occurrence is after this time.', integer),
+  countMax: described('The schedule ends after this many occurrences.', integer),
+  skipIfUnfinishedIn: described(
+    'A share group. An occurrence is skipped while the previous job is unfinished in it.',
+    text,
+  ),
+}
+
+const recordOptions = {
+  key: jsonBytes,
+  headers: headersView,
+  headerOrder,
+  ...schemaFields,
+  valueSchemaId: described(
+    "Encodes the value, a string that contains JSON, with this schema. Default for a string: the latest schema of the topic's subject, if it has one.",
+    schemaFields.valueSchemaId,
+  ),
+  logicalTypes: described('Reads Avro decimals as numbers, and dates and times in ISO 8601.', flag),
+}
+
 export const newSchedule = object(
   { name, value: jsonBytes },
+  { ...timingOptions, ...recordOptions },
+)
+
+export const scheduleEdit = object(
+  { name },
   {
-    cron: described('A cron expression with five fields, or six with seconds first.', text),
-    timeZone: described(
-      'The IANA time zone of cron, or an offset such as +05:30. Default: UTC.',
-      text,
-    ),
-    everyMs: described('Instead of cron: an interval of at least 1000.', integer),
-    catchUpMs: described(
-      'How late a missed occurrence may be and still get a record. Default: 366 days.',
-      integer,
-    ),
-    startAtMs: described(
-      'No occurrence is before this time. With everyMs, it is the first.',
-      integer,
-    ),
-    endAtMs: described('No occurrence is after this time.', integer),
-    countMax: described('The schedule ends after this many occurrences.', integer),
-    skipIfUnfinishedIn: described(
-      'A share group. An occurrence is skipped while the previous job is unfinished in it.',
-      text,
-    ),
-    key: jsonBytes,
-    headers: headersView,
-    headerOrder,
-    ...schemaFields,
-    valueSchemaId: described(
-      "Encodes the value, a string that contains JSON, with this schema. Default for a string: the latest schema of the topic's subject, if it has one.",
-      schemaFields.valueSchemaId,
-    ),
-    logicalTypes: described(
-      'Reads Avro decimals as numbers, and dates and times in ISO 8601.',
-      flag,
-    ),
+    cron: nullable(timingOptions.cron),
+    timeZone: nullable(timingOptions.timeZone),
+    everyMs: nullable(timingOptions.everyMs),
+    catchUpMs: nullable(timingOptions.catchUpMs),
+    startAtMs: nullable(timingOptions.startAtMs),
+    endAtMs: nullable(timingOptions.endAtMs),
+    countMax: nullable(timingOptions.countMax),
+    skipIfUnfinishedIn: nullable(timingOptions.skipIfUnfinishedIn),
+    value: jsonBytes,
+    ...recordOptions,
   },
 )
 

@@ -169,11 +169,8 @@ export function validateRegistration(
   requested: RequestedIds,
 ): Rejection | undefined {
   const { mode } = registry.settingsOf(subject)
-  const name = `The subject ${quoted(subject)}`
-  if (mode === 'IMPORT' && requested.id === undefined)
-    return notPermitted(`${name} is in IMPORT mode, which requires an ID with each schema.`)
-  if (mode === 'READWRITE' && requested.id !== undefined)
-    return notPermitted(`${name} accepts a schema with an explicit ID only in IMPORT mode.`)
+  const mismatch = rejectIdInMode(mode, subject, requested.id)
+  if (mismatch !== undefined) return mismatch
   const deleted = schema.references.find(
     (one) => registry.version(one.subject, one.version)?.isDeleted === true,
   )
@@ -189,11 +186,27 @@ export function validateRegistration(
   return rejectIfReadOnly(registry, subject)
 }
 
+/** A schema has an explicit ID exactly in IMPORT mode. */
+export function rejectIdInMode(mode: string, subject: string, id?: number): Rejection | undefined {
+  const name = `The subject ${quoted(subject)}`
+  if (mode === 'IMPORT' && id === undefined)
+    return notPermitted(`${name} is in IMPORT mode, which requires an ID with each schema.`)
+  if (mode === 'READWRITE' && id !== undefined)
+    return notPermitted(`${name} accepts a schema with an explicit ID only in IMPORT mode.`)
+  return undefined
+}
+
 export function rejectIfReadOnly(
   registry: Registry,
   subject: string | undefined,
 ): Rejection | undefined {
-  const { mode } = registry.settingsOf(subject)
+  return rejectReadOnlyMode(registry.settingsOf(subject).mode, subject)
+}
+
+export function rejectReadOnlyMode(
+  mode: string,
+  subject: string | undefined,
+): Rejection | undefined {
   const name = subject === undefined ? 'The registry' : `The subject ${quoted(subject)}`
   return mode.startsWith('READONLY')
     ? notPermitted(`${name} is in ${mode} mode. Set the mode to READWRITE first.`)

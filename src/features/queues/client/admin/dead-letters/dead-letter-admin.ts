@@ -32,7 +32,7 @@ import { nameOf, type NamedTopic } from '../../../../../client/topic-handle.ts'
 import { deadlineOf, type Deadline } from '../../../../../client/cluster/deadline.ts'
 import { requeue, sendToGroup, type DeadRecord } from './requeue.ts'
 import { uniqueIdIn } from '../../../../../protocol/core/record/job-id-header.ts'
-import { RetryRouter } from './retry-router.ts'
+import { isValidateOnly, RetryRouter } from './retry-router.ts'
 import { deadJobsTopic, queueOf } from '../../../../../cluster/ownership/core/names.ts'
 
 export { type DeadLetterSelector } from './dead-letter-selection.ts'
@@ -82,6 +82,8 @@ export interface DeadLetterList {
 export interface DeadLetterRetryOptions extends DeadLetterSelector, CallOptions {
   /** Writes the records to their original topics even if other groups, sinks or a table read those. Default false. */
   readonly allGroups?: boolean | undefined
+  /** Checks which groups would receive the selected records and counts them, and changes nothing. Default false. */
+  readonly validateOnly?: boolean | undefined
 }
 
 /** The result of `retry`. */
@@ -208,6 +210,7 @@ export class DeadLetterAdmin {
       ...(signal && { signal }),
       ...(timeoutMs !== undefined && { timeoutMs }),
     }
+    const validateOnly = isValidateOnly(options)
     let leftCount = countMax ?? Infinity
     const deliveryTimeoutMs = options.timeoutMs ?? this.#timeoutMs
     const producer = new Producer(this.#cluster, { ...producerDefaults, deliveryTimeoutMs })
@@ -221,6 +224,10 @@ export class DeadLetterAdmin {
         if (leftCount === 0) break
         const chunk = matching.slice(0, leftCount)
         leftCount -= chunk.length
+        if (validateOnly) {
+          count += chunk.length
+          continue
+        }
         const ids = chunk.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
         count += (await this.#scheduled.change({ action }, ids, call)).doneCount
         const inFlows = chunk.filter((found) => found.type === 'flow')

@@ -88,7 +88,7 @@ export function selectorOf(
 ): (record: Candidate, source: RecordSource) => boolean {
   checkSelector(`deadLetters.${action}`, options, [
     ...optionNames,
-    ...(action === 'retry' ? ['allGroups'] : []),
+    ...(action === 'retry' ? ['allGroups', 'validateOnly'] : []),
   ])
   const { reason, exactReason, ids, snapshot, countMax = Infinity } = options
   for (const [name, value] of Object.entries<unknown>({ reason, exactReason, snapshot }))

@@ -170,7 +170,10 @@ export async function sendToGroup(
   const topicId = (await existingTopic(cluster, topic, deadline()))?.id
   const retryTopicId = (await existingTopic(cluster, retryTopic, deadline()))?.id
   if (topicId === undefined || retryTopicId === undefined)
-    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `${topic} or ${retryTopic} was deleted`)
+    throw new SluiceError(
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      `topic ${topic} or ${retryTopic} was deleted`,
+    )
   const { jobs } = await describeDead(call, topicId, records)
   const sent = records.map(async (record) => {
     const { key, value, partition, offset: at, jobId } = record

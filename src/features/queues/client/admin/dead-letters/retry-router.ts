@@ -23,6 +23,17 @@ interface FailedIn {
 
 const allGroupsAdvice = 'To send to all of them, pass allGroups: true (--all-groups).'
 
+/** Throws `INVALID_ARGUMENT`, because a value that is mistaken for false would retry the records. */
+export function isValidateOnly({
+  validateOnly = false,
+}: {
+  readonly validateOnly?: unknown
+}): boolean {
+  return typeof validateOnly === 'boolean'
+    ? validateOnly
+    : rejectOption('validateOnly must be true or false')
+}
+
 /** Serves one call, and remembers its decisions for that long. */
 export class RetryRouter {
   readonly #deps: TopicReadDeps

@@ -20,7 +20,7 @@ import { DeadLetterAdmin } from '../dead-letters/dead-letter-admin.ts'
 import { DeadLetterTopic, readRecordAt } from '../dead-letters/dead-letter-topic.ts'
 import { type JobFinder, type JobQuery } from './job-finder.ts'
 import { JobLookups } from './job-lookups.ts'
-import { type JobInfo } from './job-types.ts'
+import { type JobInfo, type RetryJobOptions } from './job-types.ts'
 import { type GroupAdminDeps } from '../../../../../client/admin/group-admin.ts'
 import { type ScheduledClient, type ScheduledAdmin } from '../../schedules/scheduled-admin.ts'
 
@@ -140,13 +140,19 @@ export class DeadJobs {
   }
 
   /** Returns false if the job stays dead. */
-  async retry({ records }: DeadJob, { deadline }: QueueQuery, allGroups = false): Promise<boolean> {
+  async retry(
+    { records }: DeadJob,
+    { deadline }: QueueQuery,
+    { allGroups, validateOnly }: Pick<RetryJobOptions, 'allGroups' | 'validateOnly'>,
+  ): Promise<boolean> {
     const { cluster, scheduledClient, timeoutMs } = this.#deps
     const admin = new DeadLetterAdmin(cluster, scheduledClient, timeoutMs)
     for (const [index, { topic, partition, offset: at }] of records.toReversed().entries()) {
       const options = { ...this.#finder.callOf(deadline), ids: [`${partition}@${at}`] }
       if (index > 0) await admin.delete(topic, options)
-      else if ((await admin.retry(topic, { ...options, allGroups })).count === 0) return false
+      else if ((await admin.retry(topic, { ...options, allGroups, validateOnly })).count === 0)
+        return false
+      if (validateOnly === true) break
     }
     return true
   }

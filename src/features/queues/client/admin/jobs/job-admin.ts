@@ -42,13 +42,14 @@ import { allowsNewGroup, requireShareGroup } from '../require-share-group.ts'
 import { ScheduledAdmin } from '../../schedules/scheduled-admin.ts'
 import { JobLister, loggedInfo } from './job-lister.ts'
 import { type FlowAdmin, flowInfo, type FlowMember } from '../../flows/flow-admin.ts'
+import { isValidateOnly } from '../dead-letters/retry-router.ts'
 import { retryJob } from './retry-job.ts'
 
 /** The options of the calls about one job, besides `group`. */
 const optionNames: Readonly<Record<string, readonly string[]>> = {
   getJob: ['wholeRecord'],
   cancelJob: ['allowNewGroup', 'releaseDeduplicationId'],
-  retryJob: ['deadLetter', 'retryTopic', 'allGroups'],
+  retryJob: ['deadLetter', 'retryTopic', 'allGroups', 'validateOnly'],
 }
 /** A caller polls at a fifth of the time that it has waited, within these limits. */
 const pollMs = { min: 2, max: 500 }
@@ -137,15 +138,18 @@ export class JobAdmin {
     if (query === undefined) return { isRetried: false, state: undefined }
     const job = await this.#finder.find(query)
     const state = job && (await this.#infoOf(job, query))?.state
+    const isRetriable = state === 'scheduled' || state === 'retrying' || state === 'dead'
+    const writesRecord = state === undefined || (state === 'dead' && job?.type === 'logged')
+    if (isValidateOnly(options) && (job?.type === 'flow' || !writesRecord))
+      return { isRetried: isRetriable, state }
     if (job?.type === 'flow')
       return { isRetried: await this.#retryInFlow(job, state, query), state }
     const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
     const dead =
       state === undefined ? await this.#dead.find({ ...query, deadLetter }, query.id) : undefined
     if (dead !== undefined)
-      return { isRetried: await this.#dead.retry(dead, query, options.allGroups), state: 'dead' }
-    if (job === undefined || (state !== 'scheduled' && state !== 'retrying' && state !== 'dead'))
-      return { isRetried: false, state }
+      return { isRetried: await this.#dead.retry(dead, query, options), state: 'dead' }
+    if (job === undefined || !isRetriable) return { isRetried: false, state }
     const { cluster, scheduledClient } = this.#deps
     const [scheduled, call] = [
       new ScheduledAdmin(scheduledClient),
@@ -366,7 +370,7 @@ function resultOf(job: JobInfo | undefined, { topic, group, id }: JobQuery): unk
     const delayed = id.includes(':')
       ? ''
       : ` The topic config ${receiptKey} says how long the ID of a delayed job lasts after its delivery.`
-    const message = `${topic} has no job ${id} for group ${group}, or the job's status is no longer kept.${delayed}`
+    const message = `topic ${topic} has no job ${id} for group ${group}, or the job's status is no longer kept.${delayed}`
     throw new SluiceError('JOB_NOT_FOUND', message)
   }
   const { state, lastError = 'its worker reported no error', resultError } = job

@@ -132,6 +132,8 @@ export interface RetryJobOptions extends JobOptions {
   readonly retryTopic?: NamedTopic | undefined
   /** Retries a dead job even if other groups, sinks or a table read its topic, and receive it again. Default false. */
   readonly allGroups?: boolean | undefined
+  /** Checks that a dead job's record exists and would reach no other group, and changes nothing. Default false. */
+  readonly validateOnly?: boolean | undefined
 }
 
 /** The result of `queues.retryJob`. */

@@ -58,7 +58,9 @@ export async function retryJob(job: LoggedJob | DelayedJob, retry: RetryCall): P
   }
   // For a dead job this only proves that the cluster and the ACLs allow the link, before anything is written.
   const wasInPartition =
-    holding !== undefined && (await retryJobs(cluster, group, [span], deadline))
+    options.validateOnly !== true &&
+    holding !== undefined &&
+    (await retryJobs(cluster, group, [span], deadline))
   const name = retryNameOf(recordIdOf(originId, partition, offset), group)
   if (state === 'dead') return retryDead(job, `${name} ${job.description.finishedAtMs ?? 0}`, retry)
   if (wasInPartition) return true
@@ -103,6 +105,7 @@ async function retryDead(
       'JOB_NOT_FOUND',
       `job ${id} cannot be retried: retention has deleted its record, and ${name} has no copy. Pass its worker's deadLetter topic`,
     )
+  if (options.validateOnly === true) return true
   const jobId = jobIdIn(content.headers) ?? recordIdOf(originId, partition, offset)
   const deliveryTimeoutMs = remainingMs(cluster.ports.clock, retry.deadline, 1)
   const producer = new Producer(cluster, { ...producerDefaults, deliveryTimeoutMs })

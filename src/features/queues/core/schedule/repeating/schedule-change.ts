@@ -3,7 +3,7 @@
  * it after a lost response, and every instance of an application can upsert its schedules when it starts.
  */
 import { present } from '../../../../../base/assert.ts'
-import { equalBytes } from '../../../../../base/bytes.ts'
+import { equalBytes, lenientTextOf } from '../../../../../base/bytes.ts'
 import { partitionIndex } from '../../../../../base/id.ts'
 import {
   reject,
@@ -31,6 +31,7 @@ import {
 import { encodeEntry, type Entry, type Sender } from '../entry.ts'
 import { hasShare } from '../../../../../base/fair-share.ts'
 import { scheduleKey } from '../records.ts'
+import { definitionTextOf } from '../../settings/stored-definition.ts'
 import { rejectOutdated } from './declared-schedules.ts'
 import { isEnded, type Repeat, type Timing } from './repeat.ts'
 import {
@@ -196,14 +197,32 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
     value: definition.value,
     headers: headersOf(definition),
   }
-  const outdated = rejectOutdated(round.validator.image, entry, before)
-  if (outdated !== undefined) return outdated
+  const { image } = round.validator
+  const invalid = rejectOutdated(image, entry, before) ?? rejectJobValue(image, entry)
+  if (invalid !== undefined) return invalid
   const value = withRepeat(
     entry,
     keepsNext(old, repeat) ? repeat : { ...repeat, nextAtMs: next.value },
   )
   const occurrence = occurrenceOf(round, value, next.value)
   return occurrence.ok ? { ok: true, value } : occurrence
+}
+
+/** Whether the workers of a job queue can read a value. */
+export function isJobValue(value: Uint8Array): boolean {
+  try {
+    JSON.parse(lenientTextOf(value))
+    return true
+  } catch {
+    return false
+  }
+}
+
+function rejectJobValue(image: MetadataImage, { topic, value }: Entry): Rejection | undefined {
+  if (definitionTextOf(image, topic) === '' || (value !== undefined && isJobValue(value)))
+    return undefined
+  const message = `topic ${topic} belongs to a job queue, so the value of a schedule must be JSON, such as {} or "text"`
+  return reject('INVALID_RECORD', message)
 }
 
 /** Returns the state with a new definition, and still with the old next occurrence. */
