@@ -18,6 +18,7 @@ const states: Readonly<Record<string, (fixture: TableFixture) => Promise<unknown
     await fixture.on.until(() => fixture.table().metadata.rebuild?.snapshots.length === 1)
   },
   failing: async (fixture) => {
+    await fixture.admin.schemas.undoTakeOver()
     await fixture.alter({ 'sluice.iceberg.mode': 'schema' })
     await using producer = fixture.client.producer()
     await producer.send('t', { value: Uint8Array.of(0, 0, 0, 0, 1) })
