@@ -32,6 +32,19 @@ export function utf8(text: string): Uint8Array {
   return bytes
 }
 
+/** Encodes a string into an array that has space for it, and returns the position after it. */
+export function writeUtf8(bytes: Uint8Array, from: number, text: string): number {
+  let index = 0
+  for (; text.length <= 48 && index < text.length; index++) {
+    const code = text.charCodeAt(index)
+    if (code > 127) break
+    bytes[from + index] = code
+  }
+  return (
+    from + (index === text.length ? index : encoder.encodeInto(text, bytes.subarray(from)).written)
+  )
+}
+
 /** Decodes UTF-8 losslessly. Throws `MalformedBytesError` if the bytes are not valid UTF-8. */
 export function textOf(bytes: Uint8Array): string {
   return textAt(bytes, 0, bytes.length)
@@ -328,8 +341,24 @@ export class ByteWriter {
 
   /** Writes a UTF-8 string, prefixed with its byte length as a varint. */
   text(text: string): this {
+    if (text.length < 64 && this.#shortAscii(text)) return this
     const bytes = utf8(text)
     return this.varint(bytes.length).bytes(bytes)
+  }
+
+  /** Most strings are short names, which need no array of their own. Writes nothing unless all of it is ASCII. */
+  #shortAscii(text: string): boolean {
+    const from = this.#grow(1 + text.length)
+    const bytes = this.#bytes
+    let bits = 0
+    bytes[from] = text.length * 2
+    for (let at = 0; at < text.length; at++) {
+      const code = text.charCodeAt(at)
+      bits |= code
+      bytes[from + 1 + at] = code
+    }
+    if (bits > 127) this.#length = from
+    return bits <= 127
   }
 
   /** Returns the written bytes as a view of the writer's buffer. The writer must not be used afterwards. */

@@ -10,6 +10,7 @@ import {
   textOf,
   utf8,
   varintBytes,
+  writeUtf8,
 } from '../../../src/base/bytes.ts'
 
 test('values round-trip through ByteWriter and ByteReader', async () => {
@@ -97,3 +98,15 @@ test('slices are concatenated in order', () => {
     Uint8Array.of(1, 2, 3),
   )
 })
+
+test.each(['', 'short', 'aé€😀', 'x'.repeat(63), 'x'.repeat(64), `${'x'.repeat(60)}é`])(
+  'a string is encoded alike in place and by a writer: %s',
+  (text) => {
+    const expected = new TextEncoder().encode(text)
+    const bytes = new Uint8Array(200)
+    expect(bytes.subarray(3, writeUtf8(bytes, 3, text))).toEqual(expected)
+    expect(new ByteWriter(1).text(text).finish()).toEqual(
+      new ByteWriter().varint(expected.length).bytes(expected).finish(),
+    )
+  },
+)

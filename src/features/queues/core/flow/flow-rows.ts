@@ -3,7 +3,7 @@
  * rows. Their field names are a stored format (`README.md`).
  */
 import { setInt32, uint32At } from '../../../../base/big-endian.ts'
-import { textOf, utf8 } from '../../../../base/bytes.ts'
+import { textOf, writeUtf8 } from '../../../../base/bytes.ts'
 import { crc32c, portableCrc32c } from '../../../../base/crc32c.ts'
 import { type TicketPosition } from '../api/flows.ts'
 import { type Sender } from '../schedule/entry.ts'
@@ -166,17 +166,7 @@ function allocateAround(text: string, beforeBytes: number, afterBytes: number): 
   if (slabAt + bytesMax > slab.length)
     [slab, slabAt] = [new Uint8Array(Math.max(slabBytes, bytesMax)), 0]
   const from = slabAt
-  let at = from + beforeBytes
-  for (let index = 0; index < text.length; index++) {
-    const code = text.charCodeAt(index)
-    if (code > 127) {
-      const rest = utf8(text.slice(index))
-      slab.set(rest, at)
-      at += rest.length
-      break
-    }
-    slab[at++] = code
-  }
+  const at = writeUtf8(slab, from + beforeBytes, text)
   slabAt = at + afterBytes
   return slab.subarray(from, slabAt)
 }

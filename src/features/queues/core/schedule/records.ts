@@ -5,7 +5,7 @@
 import { ByteReader, ByteWriter, MalformedBytesError, utf8 } from '../../../../base/bytes.ts'
 import { setInt64 } from '../../../../base/big-endian.ts'
 import { offset, type Offset, type TopicId } from '../../../../base/id.ts'
-import { uuidToBytes } from '../../../../base/uuid.ts'
+import { setUuid } from '../../../../base/uuid.ts'
 import {
   type KeyedRecord,
   type RecordCodec,
@@ -59,11 +59,12 @@ export const keyTypes = {
 
 /** A deduplication ID belongs to a topic ID, so the records of a deleted topic do not affect its successor's. */
 export function deduplicationKey(topicId: TopicId, name: string): Uint8Array {
-  return new ByteWriter(64)
-    .uint8(keyTypes.deduplication)
-    .bytes(uuidToBytes(topicId))
-    .bytes(utf8(name))
-    .finish()
+  const bytes = utf8(name)
+  const key = allocateFromSlab(17 + bytes.length)
+  key[0] = keyTypes.deduplication
+  setUuid(key, 1, topicId)
+  key.set(bytes, 17)
+  return key
 }
 
 /**
@@ -106,7 +107,7 @@ let slabAt = 0
  * running time.
  */
 export function allocateFromSlab(length: number): Uint8Array {
-  if (slabAt + length > slab.length) [slab, slabAt] = [new Uint8Array(8192), 0]
+  if (slabAt + length > slab.length) [slab, slabAt] = [new Uint8Array(Math.max(8192, length)), 0]
   slabAt += length
   return slab.subarray(slabAt - length, slabAt)
 }
@@ -128,7 +129,10 @@ function encode(record: ScheduleRecord): KeyedRecord {
       return { key: deliveryKey(record.target) }
     case 'name': {
       const { key, id } = record
-      return { key, ...(id !== undefined && { value: new ByteWriter(8).int64(id).finish() }) }
+      if (id === undefined) return { key }
+      const value = allocateFromSlab(8)
+      setInt64(value, 0, id)
+      return { key, value }
     }
     case 'flow':
       return { key: record.key, ...(record.value && { value: record.value }) }
