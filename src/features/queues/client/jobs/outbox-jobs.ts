@@ -3,6 +3,7 @@
  * process that reads the outbox then writes it under the ID that the application was given (`core/schedule/aliases.ts`).
  */
 import { textOf } from '../../../../base/bytes.ts'
+import { RecentMap } from '../../../../base/recent-map.ts'
 import { withJobIdHeader } from '../../../../protocol/core/record/job-id-header.ts'
 import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
 import { rejectOption } from '../../../../client/handler/options.ts'
@@ -46,6 +47,7 @@ interface StoredJob extends EncodedJob {
   readonly readAtMs: number
 }
 
+const codecCountMax = 16
 const hints = {
   ...addHints,
   transaction: 'the job is part of the transaction in which its SQL runs',
@@ -72,6 +74,8 @@ export function jobEncoder<T>(
 /** Writes the jobs of an outbox to one queue, under the options that the cluster has for it. */
 export class OutboxJobWriter {
   readonly #queue: DeclaredQueue
+  /** By the version of the jobs, and whether they have keys. */
+  readonly #codecs = new RecentMap<string, JobCodec<EncodedJob>>(codecCountMax)
 
   constructor(queue: DeclaredQueue) {
     this.#queue = queue
@@ -79,16 +83,16 @@ export class OutboxJobWriter {
 
   /** Returns the function that writes a job and its alias. Throws `INVALID_ARGUMENT` if the queue does not take the job. */
   prepare(job: StoredJob): (transaction: Transaction) => Promise<void> {
-    const { id, json, key, version, options, addedAtMs, readAtMs } = job
+    const { id, json, options, addedAtMs, readAtMs } = job
     checkOptions(this.#queue, options)
-    const orderBy = key === undefined ? undefined : (): string => key
-    const codec = new JobCodec<string>(this.#queue, { orderBy, version })
+    const codec = this.#codecOf(job)
     const { name: topic } = codec.topicOf(options.priority)
-    const { delayMs, headers = [], ...fields } = codec.recordOf(json, options)
+    const { delayMs, headers = [], ...fields } = codec.recordOf(job, options)
     const deliverAtMs = delayMs === undefined ? fields.deliverAtMs : addedAtMs + delayMs
     const dueAtMs = Math.ceil(Math.max(addedAtMs, deliverAtMs ?? 0))
     const record = {
       ...fields,
+      value: json,
       deliverAtMs,
       headers: withJobIdHeader(headers as readonly RecordHeader[], id), // the codec writes a list
       // A time to live includes the wait in the outbox.
@@ -104,6 +108,17 @@ export class OutboxJobWriter {
       }
       await transaction.send(topic, alias)
     }
+  }
+
+  #codecOf({ key, version }: EncodedJob): JobCodec<EncodedJob> {
+    const name = `${JSON.stringify(version)} ${key === undefined}`
+    const known = this.#codecs.get(name)
+    if (known !== undefined) return known
+    const orderBy =
+      key === undefined ? undefined : (job: EncodedJob): string | number => job.key ?? NaN
+    const codec = new JobCodec(this.#queue, { orderBy, version })
+    this.#codecs.set(name, codec)
+    return codec
   }
 }
 
