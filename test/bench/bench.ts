@@ -74,6 +74,7 @@ const { values, positionals } = parseOrExit(() =>
       stored: { type: 'string' },
       gigabytes: { type: 'string' },
       records: { type: 'string', multiple: true, default: ['small', 'large'] },
+      'record-bytes': { type: 'string' },
       functions: { type: 'boolean', default: false },
       'without-kafka': { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
@@ -101,6 +102,7 @@ const bullmqSuite: Suite = async (options) =>
 const kafkaSuites: Readonly<Record<string, Suite>> = {
   'kafka-tools': async (options) =>
     kafkaTools({
+      recordBytes: optionalRecordBytes(),
       minutes: positiveNumber(values.minutes, warmUpMinutesDefault),
       release: optionalRelease(),
       names: values.case.map((name) =>
@@ -110,6 +112,7 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
     })(options),
   everyday: async (options) =>
     everyday({
+      recordBytes: optionalRecordBytes() ?? 200,
       release: optionalRelease(),
       names: values.case.map((name) =>
         name in everydayCases ? name : usage(`unknown case ${name}`),
@@ -236,6 +239,7 @@ const help = `npm run bench -- [suite…] [options]
   --partitions N     partitions in the large suite (default 5000)
   --groups N         groups in the large suite (default 5000)
   --gigabytes N,N    the stored sizes at which the aged suite measures (default 2,20)
+  --record-bytes N   the size of the records, from 16 to 10240, of kafka-tools (default 1024) and everyday (default 200)
   --records SHAPE    the records of the interfaces suite (repeatable): ${Object.keys(shapes).join(', ')} (default: small and large)
   --stored PERCENT   objects in the idle suite, as a share of a million transactional IDs, 1000 share groups and 10000 ACLs (default 100; quick 1)
   --quick            a smoke test of a few seconds per suite; the results are not meaningful
@@ -271,6 +275,15 @@ function baselineRelease(): Release {
   const name = values.against ?? ''
   if (!/^[\da-f]{7,40}$/.test(name)) usage(`--against must be kafka or a commit ID, not ${name}`)
   return { ...lastRelease, name }
+}
+
+function optionalRecordBytes(): number | undefined {
+  const text = values['record-bytes']
+  if (text === undefined) return undefined
+  const bytes = Number(text)
+  return Number.isInteger(bytes) && bytes >= 16 && bytes <= 10_240
+    ? bytes
+    : usage(`--record-bytes must be an integer from 16 to 10240, not ${text}`)
 }
 
 /** The baseline of a suite that compares with Kafka unless `--against` names a release. */

@@ -9,7 +9,6 @@ import { javaArguments, type KafkaServer } from '../kafka/java.ts'
 import { parseConsumerLine, parseProducerLine, payloadFile } from '../kafka/kafka-load.ts'
 import { median } from '../row.ts'
 
-export const recordBytes = 1024
 const limitSeconds = 240
 
 /** The settings of both clients. Each keeps its defaults otherwise, which include a 32 MiB buffer for Java. */
@@ -23,6 +22,7 @@ export interface ProduceLoad {
   readonly topic: string
   readonly producerCount: number
   readonly recordCount: number
+  readonly recordBytes: number
   readonly recordsPerSecond?: number
 }
 
@@ -57,7 +57,7 @@ export class JavaTools {
    * their number, and a latency is the median over the producers.
    */
   async produce({ bootstrap }: KafkaServer, load: ProduceLoad): Promise<ClientResult> {
-    const { topic, producerCount, recordCount, recordsPerSecond } = load
+    const { topic, producerCount, recordCount, recordBytes, recordsPerSecond } = load
     const share = (total: number): string => String(Math.ceil(total / producerCount))
     // The first records wait for connections and a producer ID.
     const warmUp =
@@ -84,7 +84,7 @@ export class JavaTools {
 
   /** Runs one producer at a fixed rate and a consumer group at the tail. The latencies are end to end. */
   async followTail({ bootstrap }: KafkaServer, load: ProduceLoad): Promise<ClientResult> {
-    const { topic, recordCount, recordsPerSecond = NaN } = load
+    const { topic, recordCount, recordBytes, recordsPerSecond = NaN } = load
     const numbers = [recordCount, recordsPerSecond, recordBytes].map(String)
     const args = [bootstrap, topic, ...numbers, ...producerArguments]
     const [line = ''] = await this.#run(1, 'TailLatency', args)
@@ -128,7 +128,7 @@ export async function produceWithLibrdkafka(
 ): Promise<ClientResult> {
   const properties = { ...producerProperties, 'queue.buffering.max.kbytes': 32 * 1024 }
   const program = new URL('librdkafka.py', import.meta.url).pathname
-  const argument = JSON.stringify({ ...load, bootstrap, recordBytes, properties })
+  const argument = JSON.stringify({ ...load, bootstrap, properties })
   const args = [`PYTHONPATH=${await confluentPython()}`, 'python3', program, argument]
   const { stdout } = await run('env', args, { limitSeconds, what: 'the librdkafka producer' })
   return JSON.parse(stdout) as ClientResult

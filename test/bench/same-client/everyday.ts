@@ -5,7 +5,7 @@ import { stopChild } from '../child.ts'
 import { registerCleanup } from '../cleanup.ts'
 import { javaArguments, type KafkaServer } from '../kafka/java.ts'
 
-/** Records are keyed and have 200 bytes. A case with `topic` uses the records of that other case. */
+/** Records are keyed. A case with `topic` uses the records of that other case. */
 export const everydayCases: Readonly<Record<string, string>> = {
   keyed: 'partitions=24 seconds=2',
   compressed: 'topic=keyed compression.type=lz4 seconds=2',
@@ -17,7 +17,7 @@ export const everydayCases: Readonly<Record<string, string>> = {
   'one-at-a-time': 'partitions=6 await=1 linger.ms=0 seconds=2',
   transactions: 'partitions=12 transaction=20 readers=1',
   large: 'partitions=6 bytes=900000 rate=30 readers=1 seconds=2',
-  backlog: 'partitions=24 backlog=500000 rate=2000',
+  backlog: 'partitions=24 bytes=200 backlog=500000 rate=2000',
   tls: 'partitions=24 replicas=1 readers=1 seconds=2',
 }
 

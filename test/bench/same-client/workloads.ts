@@ -6,7 +6,7 @@ import { run } from '../child.ts'
 import { type KafkaServer } from '../kafka/java.ts'
 import { createTopic, deleteTopic } from '../kafka/topics.ts'
 import { cpuSeconds, peakResidentMiB, writtenBytes } from '../proc.ts'
-import { type ClientResult, type JavaTools, produceWithLibrdkafka, recordBytes } from './clients.ts'
+import { type ClientResult, type JavaTools, produceWithLibrdkafka } from './clients.ts'
 
 export interface Workload {
   readonly name: string
@@ -14,6 +14,7 @@ export interface Workload {
   readonly client: 'java' | 'librdkafka'
   readonly producerCount: number
   readonly recordCount: number
+  readonly recordBytes: number
   /** Absent for full speed. */
   readonly recordsPerSecond?: number
   /** Measures a consumer of the produced records instead of the producer. */
@@ -28,9 +29,9 @@ export interface Workload {
   readonly isLong?: boolean
 }
 
-const java = { client: 'java', producerCount: 1 } as const
-const many = { client: 'java', producerCount: 50 } as const
-const librdkafka = { client: 'librdkafka', producerCount: 1 } as const
+const java = { client: 'java', producerCount: 1, recordBytes: 1024 } as const
+const many = { ...java, producerCount: 50 } as const
+const librdkafka = { ...java, client: 'librdkafka' } as const
 const fullSpeed = { recordCount: 400_000 }
 const fixedRate = { recordCount: 100_000, recordsPerSecond: 10_000 }
 const lowRate = { recordCount: 6000, recordsPerSecond: 1000 }
@@ -112,7 +113,7 @@ export async function measure(
   tools: JavaTools,
 ): Promise<Sample> {
   const load = { ...workload, topic: `${workload.name}-${(topicCount += 1)}` }
-  const { topic, recordCount, isConsume = false } = load
+  const { topic, recordCount, recordBytes, isConsume = false } = load
   const produce = async (): Promise<ClientResult> => {
     if (load.hasTailGroup === true) return tools.followTail(server, load)
     return load.client === 'java'

@@ -24,6 +24,8 @@ interface EverydayOptions {
   /** None selects all cases. */
   readonly names: readonly string[]
   readonly roundCount: number
+  /** For the cases that have no size of their own. */
+  readonly recordBytes: number
   /** The limit on the warm-up of all cases together. */
   readonly minutes: number
 }
@@ -108,7 +110,7 @@ async function compareWithTls(plan: Plan): Promise<readonly Row[]> {
 
 async function compare(
   { ours, theirs }: ClusterPair,
-  { names, roundCount, isQuick, minutes }: Plan,
+  { names, roundCount, recordBytes, isQuick, minutes }: Plan,
   clientWords = '',
 ): Promise<readonly Row[]> {
   await using client = await startWorkloadClient()
@@ -116,7 +118,7 @@ async function compare(
     afterSync(async () =>
       client.run(
         server,
-        `topic=${name} ${everydayCases[name] ?? ''} ${clientWords} ${more} ${isQuick ? quickWords(name) : ''}`,
+        `topic=${name} bytes=${recordBytes} ${everydayCases[name] ?? ''} ${clientWords} ${more} ${isQuick ? quickWords(name) : ''}`,
       ),
     )
   for (const name of new Set(names.map(topicOf)))

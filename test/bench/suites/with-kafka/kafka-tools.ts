@@ -21,6 +21,8 @@ export interface KafkaToolsOptions {
   /** The names of the workloads to run, or none for all. */
   readonly names: readonly string[]
   readonly roundCount: number
+  /** Replaces the size of the measured workloads' records. */
+  readonly recordBytes: number | undefined
   /** The limit on the warm-up. */
   readonly minutes: number
 }
@@ -32,10 +34,12 @@ const warmUpRoundCount = 12
 /** The default delay of 3 s is longer than a consumer's pass, and a broker's idle work during it would count. */
 const settings = ['group.initial.rebalance.delay.ms=0']
 
-export function kafkaTools({ release, names, roundCount, minutes }: KafkaToolsOptions): Suite {
+export function kafkaTools(options: KafkaToolsOptions): Suite {
+  const { release, names, roundCount, recordBytes, minutes } = options
   return async ({ isQuick }) => {
     const selected = workloads
       .filter(({ name }) => names.length === 0 || names.includes(name))
+      .map((each) => resized(each, recordBytes ?? each.recordBytes))
       .map((each) => (isQuick ? scaled(each, 0.1) : each))
     await using pair = await startClusterPair(
       3,
@@ -74,7 +78,14 @@ const sides = ['ours', 'theirs'] as const
 type Round = Readonly<Record<(typeof sides)[number], Sample>>
 
 function scaled(workload: Workload, share: number): Workload {
-  return { ...workload, recordCount: workload.recordCount * share }
+  return { ...workload, recordCount: Math.ceil(workload.recordCount * share) }
+}
+
+/** A run at full speed with larger records writes the same number of bytes. */
+function resized(workload: Workload, recordBytes: number): Workload {
+  const isFullSpeed = workload.recordsPerSecond === undefined
+  const share = isFullSpeed ? Math.min(1, workload.recordBytes / recordBytes) : 1
+  return { ...scaled(workload, share), recordBytes }
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Measures the CPU, memory and disk writes of one broker in a cluster of three, under loads from Kafka's Java producer. */
 import { startSluiceServer } from '../../cluster-pair.ts'
 import { type Row, type Suite } from '../../row.ts'
-import { JavaTools, recordBytes } from '../../same-client/clients.ts'
+import { JavaTools } from '../../same-client/clients.ts'
 import {
   measure,
   untilFilesRemoved,
@@ -24,7 +24,7 @@ export const sizing: Suite = async ({ isQuick }) => {
       if (!isQuick) await measure(server, workload, tools) // Warms up the brokers and the client.
       await untilFilesRemoved()
       const sample = await measure(server, lasting(workload, isQuick ? 1 : 40), tools)
-      const megabytesPerSecond = (sample.recordsPerSecond * recordBytes) / 1e6
+      const megabytesPerSecond = (sample.recordsPerSecond * workload.recordBytes) / 1e6
       const perBroker = megabytesPerSecond / brokerCount
       const row = (what: string, value: number, unit: string): Row => ({
         name: `${workload.title}: ${what}`,
