@@ -1,6 +1,6 @@
 /**
  * `npm run locking`: enables TLS, authentication and ACLs on a running cluster, then reverts them. It follows the steps
- * in `docs/security/securing-a-running-cluster.md`.
+ * in `docs/operate/securing-a-running-cluster.md`.
  */
 import { setup as bundle } from '../test/processes/bundled.ts'
 import { runSecuring } from '../test/rolling/securing.ts'

@@ -4,7 +4,7 @@
 #   kubectl apply -f cluster/kubernetes/sluice.yaml
 #   kubectl exec sluice-0 -- node scripts/entry/sluice.js topic list
 #
-# Before the first start, set your image (three times) and your storage class in a copy: see docs/operations/docker-kubernetes.md.
+# Before the first start, set your image (three times) and your storage class in a copy: see docs/operate/docker-kubernetes.md.
 #
 # Generated from the default values of cluster/helm/sluice. After a change to the chart, run:
 #   INTEROP=all npm test -- test/interop/helm-chart --update

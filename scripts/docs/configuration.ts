@@ -97,7 +97,7 @@ export function configurationPage(): Page {
     'Set these with `sluice config set group NAME KEY=VALUE`, also before the group exists. Where the node has the same key with the prefix `group.`, that is the default.',
     settingsTable(groupEntries),
     '## Quotas',
-    'Set these with `sluice quota set`: see [Quotas](../operations/quotas.md). There is no quota by default.',
+    'Set these with `sluice quota set`: see [Quotas](../operate/quotas.md). There is no quota by default.',
     table(
       ['Quota', 'Description'],
       quotas.map(([key, { doc }]) => [code(key), escaped(doc)]),

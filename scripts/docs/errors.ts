@@ -14,7 +14,7 @@ const sources = [
 ]
 
 const introduction = `A failed SDK call rejects with a \`SluiceError\`, and \`sluice --json\` prints the same \`code\`. Match on the code, never on the message.
-[Error handling](../guides/error-handling.md) explains what the SDK retries automatically.
+[Error handling](../build/error-handling.md) explains what the SDK retries automatically.
 
 - **Retriable** (\`isRetriable\`): the same request may succeed later.
 - **Outcome** (\`outcome\`): \`refused\` means that the request had no effect. \`unknown\` means that it may have taken effect, or still may.

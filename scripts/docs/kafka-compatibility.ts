@@ -36,7 +36,7 @@ import { code, type Page, referencePage, table, undescribed } from './page.ts'
 type Row = readonly string[]
 
 const introduction = `Sluice serves the clients of Apache Kafka, up to 4.4, on the same port as gRPC. Point \`bootstrap.servers\` at it; clients need no other change.
-This page lists where the two differ. To move an existing cluster, see [Migrating from Kafka](../migration/from-kafka.md).`
+This page lists where the two differ. To move an existing cluster, see [Migrating from Kafka](../migrate/from-kafka.md).`
 
 const flushNote = `**Sluice syncs records to disk before it acknowledges them; Kafka by default does not.** DescribeConfigs shows this as \`flush.messages=1\`.
 Any other value of \`flush.messages\` turns it off for a topic (\`flush=interval\`): see [Guarantees](../concepts/guarantees.md).
@@ -69,7 +69,7 @@ export function compatibilityPage(): Page {
     'A new cluster has the highest levels that Sluice serves. Sluice does not serve the levels at which Kafka turns a feature off, or those of older Kafka releases.',
     table(['Feature', 'Sluice levels', 'Kafka 4.4 levels'], featureRows()),
     '## Settings',
-    'A Kafka `server.properties` starts a Sluice node, with a [security exception](../security/exceptions.md) if it leaves a listener open. [Configuration](configuration.md) lists the settings that have an effect. Every other broker, topic or group setting of Kafka 4.4 is listed below.',
+    'A Kafka `server.properties` starts a Sluice node, with a [security exception](../SECURITY.md#security-exceptions) if it leaves a listener open. [Configuration](configuration.md) lists the settings that have an effect. Every other broker, topic or group setting of Kafka 4.4 is listed below.',
     '### Defaults that differ',
     flushNote,
     table(['Setting', 'Kafka', 'Sluice', 'Consequence'], defaults),

@@ -90,7 +90,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
   [
     '58, 354, 534',
     'Log compaction lags and tombstone retention',
-    'Supported. Unlike in Kafka, a tombstone also [stays until every group has read it](../operations/retention-compaction.md#tombstones).',
+    'Supported. Unlike in Kafka, a tombstone also [stays until every group has read it](../operate/retention-compaction.md#tombstones).',
   ],
   ['73, 455, 860', 'Partition reassignment and replication throttling', 'Supported'],
   ['98, 360, 447, 664', 'Idempotent producers, transactions and their tools', 'Supported'],
@@ -107,7 +107,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
   [
     '392',
     'Fetch from follower',
-    'Supported with `RackAwareReplicaSelector`. Other selector classes are ignored. A follower that cannot serve a consumer sends it back to the leader: see [Fetch from follower](../operations/fetch-from-follower.md).',
+    'Supported with `RackAwareReplicaSelector`. Other selector classes are ignored. A follower that cannot serve a consumer sends it back to the leader: see [Fetch from follower](../operate/networking.md#fetch-from-follower).',
   ],
   [
     '405, 950',
@@ -137,7 +137,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
   [
     '932, 1191, 1226',
     'Share groups, their dead-letter topics and lag',
-    'Supported. Retention spares [dead-letter records](../guides/dead-letter-queues.md#retention) and the [unfinished jobs of a queue](../guides/queue-guarantees.md#retention), which rejects writes at `retention.bytes`.',
+    'Supported. Retention spares [dead-letter records](../build/dead-letter-queues.md#retention) and the [unfinished jobs of a queue](../build/queue-retries.md#retention), which rejects writes at `retention.bytes`.',
   ],
   ['939', 'Two-phase commit', 'Not supported'],
   ['951', 'Leader hints in Produce, Fetch and share responses', 'Supported'],
@@ -150,7 +150,7 @@ export const newInRelease: readonly (readonly [string, string, string])[] = [
   [
     'Dead-letter topics of share groups (KIP-1191)',
     'Yes',
-    'Always available, although `share.version` is shown as 1. [Create the topic yourself](../guides/share-consumers.md), under any name.',
+    'Always available, although `share.version` is shown as 1. [Create the topic yourself](../build/share-consumers.md), under any name.',
   ],
   ['Static members of streams groups', 'Yes', 'Set `group.instance.id`.'],
   [
@@ -258,7 +258,7 @@ export const missingFeatures: readonly (readonly [string, string])[] = [
   ],
   [
     'Adding partitions with Kafka’s tools to a compacted topic with records, or to a topic with Streams state',
-    'Keys would miss their tombstones and state, so CreatePartitions gets `POLICY_VIOLATION`. See [Add partitions](../operations/scaling.md#add-partitions) for the override.',
+    'Keys would miss their tombstones and state, so CreatePartitions gets `POLICY_VIOLATION`. See [Add partitions](../operate/scaling.md#add-partitions) for the override.',
   ],
   [
     'An unlimited number of recently active producers',
@@ -269,7 +269,7 @@ export const missingFeatures: readonly (readonly [string, string])[] = [
     'Offsets do not expire, so a coordinator at `coordinator.state.max.bytes` rejects new groups. Delete unused ones.',
   ],
   ['JMX', 'Scrape [`/metrics`](metrics.md).'],
-  ['Opening Kafka’s data directories', '[Mirror the topics](../migration/from-kafka.md).'],
+  ['Opening Kafka’s data directories', '[Mirror the topics](../migrate/from-kafka.md).'],
 ]
 
 /** When a broker closes a connection instead of serving it. Each row is a situation, then Kafka's and Sluice's behaviour. */
@@ -282,7 +282,7 @@ export const connectionHandling: readonly (readonly [string, string, string])[] 
   [
     'The broker is at `max.connections`',
     'Leaves new connections waiting.',
-    'Closes them. [Connection limits](../operations/quotas.md#connection-limits) do not apply to controller listeners.',
+    'Closes them. [Connection limits](../operate/quotas.md#connection-limits) do not apply to controller listeners.',
   ],
   [
     'A client’s certificate is not trusted',

@@ -115,7 +115,7 @@ export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = 
     ],
     [
       /^controller\.quorum\.auto\.join/,
-      'A new controller stays an observer until you [add it as a voter](../operations/controllers.md#add-a-controller).',
+      'A new controller stays an observer until you [add it as a voter](../operate/scaling.md#add-a-controller).',
     ],
     [
       /^(initial\.broker\.registration\.timeout|server\.max\.startup\.time)\.ms$/,

@@ -23,9 +23,9 @@ const sections: readonly (readonly [string, RegExp])[] = [
   ['Process', /^(process|nodejs|sluice_(broker_process|build|event_loop))_/],
 ]
 
-const introduction = `Every node serves these metrics in Prometheus format at \`/metrics\` on its HTTP port. [Monitoring](../operations/monitoring.md) says which to alert on.
+const introduction = `Every node serves these metrics in Prometheus format at \`/metrics\` on its HTTP port. [Monitoring](../operate/monitoring.md) says which to alert on.
 
-Names that start with \`kafka_\` are those that the Prometheus JMX exporter and \`kafka_exporter\` give to Kafka's metrics. An existing dashboard needs changes where it uses [latency quantiles or labels that differ](../operations/monitoring.md#dashboards-for-kafka).
+Names that start with \`kafka_\` are those that the Prometheus JMX exporter and \`kafka_exporter\` give to Kafka's metrics. An existing dashboard needs changes where it uses [latency quantiles or labels that differ](../operate/monitoring.md#dashboards-for-kafka).
 A metric is absent while it has no samples, for example on a node without an object store.
 With \`broker.processes\` above 1, the samples of each additional broker have a \`process\` label with its broker ID.`
 

@@ -23,7 +23,7 @@ test('apply is idempotent, validates first, prunes on request, and restores an e
     writeFileSync(join(cwd, 'a.yaml'), text)
     return run('apply', '-f', 'a.yaml', ...args)
   }
-  const page = readFileSync(new URL('../../docs/operations/apply.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/operate/apply.md', import.meta.url), 'utf8')
   const example = /```yaml\n([^`]*)/.exec(page)?.[1] ?? ''
   expect(await apply(example)).toMatchObject({ status: 0, stderr: 'Applied.\n' })
   expect((await apply(`\uFEFF${example.replaceAll('\n', '\r\n')}`)).stdout).toBe('No changes.\n')

@@ -292,7 +292,7 @@ test.each([
 
 test('the first steps of restore-tiered-topics.md run as written', async () => {
   // Skip the first line, which starts a cluster like the one that is already running.
-  const [, ...lines] = shellLinesOf('docs/operations/restore-tiered-topics.md', 'cluster up').map(
+  const [, ...lines] = shellLinesOf('docs/operate/tiered-storage.md', 'cluster up').map(
     (line) => line.replace('file://$PWD/store', url).replace('orders', 'guide'),
   )
   const listed = async (): Promise<string> => (await cli('backup', 'list', '--store', url)).stdout

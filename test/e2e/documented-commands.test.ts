@@ -84,7 +84,7 @@ test('the command suggested for a missing CA creates it in the right directory',
 })
 
 test('the first steps of schema-registry.md and its program run as written', async () => {
-  const page = 'docs/guides/schema-registry.md'
+  const page = 'docs/build/schema-registry.md'
   expect(await runLines(shellLinesOf(page, 'schema add'))).toContain('"value":{"item":"tea"}')
   const programs = snippetsOf(page).map((program) =>
     program.replace('new Client()', `new Client({ bootstrap: '${cluster.bootstrap}' })`),
@@ -96,10 +96,10 @@ test('the first steps of schema-registry.md and its program run as written', asy
 })
 
 test.each([
-  ['docs/operations/quotas.md', 'quota set'],
-  ['docs/operations/reassignment.md', 'reassign plan'],
-  ['docs/operations/reassignment.md', '--throttle 50MB'],
-  ['docs/operations/troubleshooting.md', '--under-replicated'],
+  ['docs/operate/quotas.md', 'quota set'],
+  ['docs/operate/scaling.md', 'reassign plan'],
+  ['docs/operate/scaling.md', '--throttle 50MB'],
+  ['docs/operate/troubleshooting.md', '--under-replicated'],
 ])('the block of %s with %s runs as written', async (page, text) => {
   await runLines(shellLinesOf(page, text))
 })

@@ -37,7 +37,7 @@ async function cli(line: string, input = ''): Promise<CommandResult> {
 }
 
 test('the commands of the guide print what it shows', async () => {
-  const page = readFileSync(new URL('../../docs/guides/files.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/build/files.md', import.meta.url), 'utf8')
   const script = Array.from(page.matchAll(/^```sh\n([^]*?)^```/gm), ([, block]) => block).join('')
   const env = {
     ...process.env,

@@ -25,7 +25,7 @@ const tempDir = mkdtempSync(join(tmpdir(), 'sluice-installed-'))
 const checkout = join(tempDir, 'checkout')
 const isFromGit = process.env['INTEROP'] === 'all'
 const bundler = 'esbuild@0.28.2'
-const guide = readFileSync(join(root, 'docs/guides/installation.md'), 'utf8')
+const guide = readFileSync(join(root, 'docs/start/installation.md'), 'utf8')
 const documentedBanner = /--banner:js="(.*)"/.exec(guide)?.[1] ?? ''
 const env = { ...process.env, PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}` }
 

@@ -109,7 +109,7 @@ test(
     await using client = new Client({ bootstrap })
     const mails = await client.jobs('mails', { version: 1 })
     await mails.add({ to: 'ann' })
-    const examples = snippetsOf('docs/recipes/nestjs.md')
+    const examples = snippetsOf('docs/build/graceful-shutdown.md')
       .filter((code) => code.includes('@nestjs/core'))
       .map((code) => code.replace('127.0.0.1:7092', bootstrap))
     expect(examples).toHaveLength(1)

@@ -67,8 +67,8 @@ test(
   'the late flights shown in the Streams guide match the data set',
   { tags: 'release' },
   async () => {
-    const shown = blockOf('docs/guides/stream-processing.md', 'interface Flight')
-    const flightsOutput = blockOf('docs/guides/stream-processing.md', 'week of 2001')
+    const shown = blockOf('docs/build/stream-processing.md', 'interface Flight')
+    const flightsOutput = blockOf('docs/build/stream-processing.md', 'week of 2001')
     const flights = example('flights')
     // The guide shows only the topology, which needs fewer imports.
     expect(flights).toContain(shown.slice(shown.indexOf('interface Flight')))

@@ -21,7 +21,7 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
   vi.spyOn(console, 'log').mockImplementation((...values: unknown[]) =>
     printed.push(format(...values)),
   )
-  const [example = ''] = snippetsOf('docs/guides/scheduled-records.md')
+  const [example = ''] = snippetsOf('docs/build/scheduled-records.md')
   const page = example.replace('127.0.0.1:7092', bootstrap)
   await asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)
   expect(printed).toEqual(['true', 'your tea is ready'])

@@ -274,7 +274,7 @@ function hasData(query: string, expected: boolean): object {
 test.skipIf(!hasPromtool())(
   'every query of the dashboard and the manual has data at the default scrape interval of 60 s (skipped without promtool)',
   async () => {
-    const manual = readFileSync('docs/operations/what-to-watch.md', 'utf8')
+    const manual = readFileSync('docs/operate/monitoring.md', 'utf8')
     const documented = Array.from(
       manual.matchAll(/`([^`\n]+\[\d+[smh]\][^`\n]+)`/g),
       ([, query = '']) => query,

@@ -19,7 +19,7 @@ const patiently = { timeout: 120_000, interval: 500 }
 
 describe.runIf(process.env['INTEROP'] === 'all')('the manual', () => {
   test('the service of the shutdown recipe exits with status 0 on SIGTERM', async () => {
-    const project = new Project('docs/recipes/graceful-shutdown.md', await freePort())
+    const project = new Project('docs/build/graceful-shutdown.md', await freePort())
     await project.run(['npx sluice cluster up --nodes 1'])
     const { child, output } = project.start('main.ts')
     const upload = async (): Promise<string> => project.run(['curl localhost:3000 --data cat.png'])
@@ -30,7 +30,7 @@ describe.runIf(process.env['INTEROP'] === 'all')('the manual', () => {
   })
 
   test('the restore drill brings back every record', async () => {
-    const page = 'docs/operations/disaster-recovery.md'
+    const page = 'docs/operate/disaster-recovery.md'
     const printed = await new Project(page).run(shellLinesOf(page, 'openssl rand'))
     expect(new Set(printed.match(/^\d+$/gm)).size).toBe(1000)
   })
@@ -38,7 +38,7 @@ describe.runIf(process.env['INTEROP'] === 'all')('the manual', () => {
   test.runIf(isInstalled('pg_config', '--bindir'))(
     'an order from the outbox gets one receipt and is billed once, and one that was rolled back neither',
     async () => {
-      const [outbox, idempotent] = ['docs/recipes/outbox.md', 'docs/recipes/idempotent-consumer.md']
+      const [outbox, idempotent] = ['docs/build/outbox.md', 'docs/build/idempotent-consumer.md']
       const { placeOrder, setUp } = await importSnippet<Recipes>(outbox, 'place-order.ts')
       const { runBilling } = await importSnippet<Recipes>(idempotent, 'billing.ts')
       const database = (await startTestPostgres()).url()

@@ -1,5 +1,5 @@
 /**
- * Migrates from Apache Kafka to Sluice and back, as `docs/migration/from-kafka.md` describes, and runs Kafka Connect on
+ * Migrates from Apache Kafka to Sluice and back, as `docs/migrate/from-kafka.md` describes, and runs Kafka Connect on
  * Sluice. Runs only in `npm run interop`, which downloads Kafka. Needs a JDK and Maven.
  */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'

@@ -11,7 +11,7 @@ import { freePort } from '../processes/free-port.ts'
 import { shellLinesOf } from '../snippets.ts'
 import { Project } from './manual-project.ts'
 
-const page = 'docs/tutorial.md'
+const page = 'docs/start/tutorial.md'
 const patiently = { timeout: 120_000, interval: 500 }
 
 describe.runIf(process.env['INTEROP'] === 'all')('the tutorial', { timeout: 900_000 }, () => {

@@ -33,7 +33,7 @@ export async function startReverseProxy(upstream: string, dir: string): Promise<
   return { base, [Symbol.asyncDispose]: stop }
 }
 
-/** The `location` block is that of docs/operations/console-access.md. */
+/** The `location` block is that of docs/operate/console.md. */
 async function startNginx(
   port: number,
   upstream: string,

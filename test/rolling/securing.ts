@@ -1,6 +1,6 @@
 /**
  * Enables TLS, authentication and ACLs on an open cluster with rolling restarts, and then disables them again, while a
- * program runs. The settings of the three rounds are read from `docs/security/securing-a-running-cluster.md`.
+ * program runs. The settings of the three rounds are read from `docs/operate/securing-a-running-cluster.md`.
  */
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
@@ -16,7 +16,7 @@ import { loadTopic } from './load.ts'
 import { commandOf, thisBuild } from './releases.ts'
 import { waitForHealthy, onCluster, type RollingFixture } from './fixture.ts'
 
-const page = new URL('../../docs/security/securing-a-running-cluster.md', import.meta.url)
+const page = new URL('../../docs/operate/securing-a-running-cluster.md', import.meta.url)
 const password = 'top-secret'
 const program = 'billing'
 const timeoutMs = 60_000

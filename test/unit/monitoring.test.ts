@@ -17,7 +17,7 @@ test('the alerts and the dashboard query only metrics in the catalog', () => {
 })
 
 test('every alert is in the manual, and links to a runbook that exists', () => {
-  const manual = readFileSync('docs/operations/alerts.md', 'utf8')
+  const manual = readFileSync('docs/operate/alerts.md', 'utf8')
   for (const { alert, annotations } of alertRules()) {
     expect(manual).toContain(`| \`${alert}\``)
     const [path = '', anchor] = (annotations['runbook_url'] ?? '').split('#')

@@ -1,4 +1,4 @@
-# The manual for this chart is docs/operations/helm.md.
+# The manual for this chart is docs/operate/helm.md.
 
 # Name of the resources. Default: the release name, followed by -sluice unless it contains that word.
 fullnameOverride: ''

@@ -42,7 +42,7 @@ export const safer: readonly AcceptedDifference[] = [
     reason:
       'Such a consumer has stale metadata, and would stay with a replica that may fall behind.',
     consequence:
-      'The consumer continues at the leader. See [Fetch from follower](../operations/fetch-from-follower.md).',
+      'The consumer continues at the leader. See [Fetch from follower](../operate/networking.md#fetch-from-follower).',
     signatures: [
       /^Fetch (follower|wrong-node|topics\.partitions\.partition=(zero|next)) (responses\.partitions\.errorCode: [01] -> 6|nodeEndpoints: absent -> present)$/,
     ],

@@ -28,12 +28,12 @@ export const storageEvents: LogEvents = {
   'directory-space': warn(
     'waits',
     "A directory's free space crossed a threshold. `level` is `low` or `full`, or `roomy` in the `info` event that ends the shortage.",
-    'See [Recover from a full disk](../operations/full-disk.md).',
+    'See [Recover from a full disk](../operate/disk-failures.md).',
   ),
   'ballast-released': warn(
     'waits',
     'The disk is full, so the broker deleted its ballast file to gain space.',
-    'See [Recover from a full disk](../operations/full-disk.md).',
+    'See [Recover from a full disk](../operate/disk-failures.md).',
   ),
   'no-ballast': warn(
     'advice',
@@ -43,22 +43,22 @@ export const storageEvents: LogEvents = {
   'metadata-directory-full-at-startup': error(
     'waits',
     'The metadata directory cannot be opened, because its disk is full.',
-    '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
+    '[Free some space](../operate/disk-failures.md#if-the-broker-does-not-start). No restart is needed.',
   ),
   'log-directory-full-at-startup': error(
     'waits',
     'A log directory cannot be opened, because its disk is full.',
-    '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
+    '[Free some space](../operate/disk-failures.md#if-the-broker-does-not-start). No restart is needed.',
   ),
   'log-directory-write-failed': error(
     'stops',
     'A write to a log directory failed, because its disk is full or failing, or the process is out of open files or memory.',
-    'With `willReopen: true`, [free some space](../operations/full-disk.md) or raise the limit that `cause` names. Otherwise remove the cause and restart, or [replace the disk](../operations/replace-failed-disk.md).',
+    'With `willReopen: true`, [free some space](../operate/disk-failures.md) or raise the limit that `cause` names. Otherwise remove the cause and restart, or [replace the disk](../operate/disk-failures.md#replace-a-failed-disk).',
   ),
   'directory-not-opened': error(
     'stops',
     'A log directory could not be opened. The broker runs without it.',
-    'Read `cause`. Mount or [replace the disk](../operations/replace-failed-disk.md#brokers-with-several-log-directories), and restart.',
+    'Read `cause`. Mount or [replace the disk](../operate/disk-failures.md#brokers-with-several-log-directories), and restart.',
   ),
   'directory-not-reopened': error(
     'stops',
@@ -68,7 +68,7 @@ export const storageEvents: LogEvents = {
   'directory-failure-not-marked': error(
     'requested',
     'A failed directory could not be marked as failed, so the next start may not notice that records with `flush=interval` were lost.',
-    'If a topic uses `flush=interval`, reboot the host or [replace the disk](../operations/replace-failed-disk.md) before you restart the node.',
+    'If a topic uses `flush=interval`, reboot the host or [replace the disk](../operate/disk-failures.md#replace-a-failed-disk) before you restart the node.',
   ),
   'log-directory-corrupt': error(
     'hardware',
@@ -83,17 +83,17 @@ export const storageEvents: LogEvents = {
   'journal-header-corrected': warn(
     'hardware',
     'At startup, a header in the journal had a flipped bit. It was corrected, and no record was lost.',
-    'Check the disk, and [replace it](../operations/replace-failed-disk.md) if that happens again.',
+    'Check the disk, and [replace it](../operate/disk-failures.md#replace-a-failed-disk) if that happens again.',
   ),
   'table-rows-corrected': warn(
     'hardware',
     'At startup, rows of the segment table had flipped bits. They were corrected, and no record was lost.',
-    'Check the disk, and [replace it](../operations/replace-failed-disk.md) if that happens again.',
+    'Check the disk, and [replace it](../operate/disk-failures.md#replace-a-failed-disk) if that happens again.',
   ),
   'extent-corrupt': error(
     'hardware',
     'A range of a log is corrupt, or cannot be read because of `cause`. The broker repairs it from another replica.',
-    'Check the disk. See [Corrupt records](../operations/corrupt-records.md).',
+    'Check the disk. See [Corrupt records](../operate/corrupt-records.md).',
   ),
   'range-repaired': info(
     'A corrupt range was repaired. `source` is the broker that had the records, or `store`.',
@@ -101,7 +101,7 @@ export const storageEvents: LogEvents = {
   'range-lost': error(
     'hardware',
     'No replica has an intact copy of a corrupt range. Reads of it fail, and writes continue.',
-    'See [Records that no replica has](../operations/corrupt-records.md#records-that-no-replica-has).',
+    'See [Records that no replica has](../operate/corrupt-records.md#records-that-no-replica-has).',
   ),
   'quarantine-lifted': info('A quarantined range of a log is intact, and is served again.'),
   'log-write-failed': error(
@@ -127,12 +127,12 @@ export const storageEvents: LogEvents = {
   'directory-rolled-back': error(
     'hardware',
     'The directory was restored from an older copy. Its logs are not trusted until they have caught up with other replicas.',
-    'Keep the other nodes running. Partitions without another replica have lost their later records. See [Restore a disk from a copy](../operations/restore-disk-copy.md).',
+    'Keep the other nodes running. Partitions without another replica have lost their later records. See [Restore a disk from a copy](../operate/disk-failures.md#restore-a-disk-from-a-copy).',
   ),
   'replica-diverged': error(
     'stops',
     'The leader lacks committed records of this follower, although no unclean election took place. The follower keeps them, and does not replicate.',
-    '[Choose the history that continues](../operations/restore-disk-copy.md#a-replica-has-diverged).',
+    '[Choose the history that continues](../operate/disk-failures.md#a-replica-has-diverged).',
   ),
   'erasure-completed': info(
     'An erasure pass has removed all records that were deleted before it began from the files of this broker.',
@@ -140,7 +140,7 @@ export const storageEvents: LogEvents = {
   'erasure-incomplete': warn(
     'waits',
     'Deleted records may remain on disk after an erasure pass. The broker retries within ten minutes.',
-    'Fix the logged reason. See [Erasure is overdue](../operations/erasure.md#erasure-is-overdue).',
+    'Fix the logged reason. See [Erasure is overdue](../operate/erasure.md#erasure-is-overdue).',
   ),
   'checkpoint-file-failed': warn(
     'waits',
@@ -160,7 +160,7 @@ export const storageEvents: LogEvents = {
   'compaction-held': warn(
     'waits',
     'A log grows, because its compaction has waited an hour for a Streams application. Logged every hour.',
-    'Run the application in `reason`, or delete its group. See [Stopped Streams applications](../operations/retention-compaction.md#stopped-streams-applications).',
+    'Run the application in `reason`, or delete its group. See [Stopped Streams applications](../operate/retention-compaction.md#stopped-streams-applications).',
   ),
   'log-move-failed': warn(
     'stops',
@@ -265,12 +265,12 @@ export const schedulesEvents: LogEvents = {
   'schedule-blocked': warn(
     'waits',
     'A schedule cannot write to its topic.',
-    'Fix what `reason` names. See [Blocked schedules](../guides/schedule-guarantees.md#blocked-schedules).',
+    'Fix what `reason` names. See [Blocked schedules](../build/repeating-jobs.md#blocked-schedules).',
   ),
   'schedule-occurrences-skipped': warn(
     'requested',
     'A schedule skipped occurrences that were later than its `catchUpMs`, which is 366 days by default.',
-    'If they were needed, send those jobs yourself. See [Missed occurrences](../guides/schedule-guarantees.md#missed-occurrences).',
+    'If they were needed, send those jobs yourself. See [Missed occurrences](../build/repeating-jobs.md#missed-occurrences).',
   ),
   'scheduled-records-late': warn(
     'waits',
@@ -280,7 +280,7 @@ export const schedulesEvents: LogEvents = {
   'scheduled-records-dead': warn(
     'waits',
     'Scheduled records could not be delivered, and became dead-letter records.',
-    'Fix what `reason` names, then [retry them](../guides/dead-letter-queues.md#undeliverable-scheduled-records).',
+    'Fix what `reason` names, then [retry them](../build/dead-letter-queues.md#undeliverable-scheduled-records).',
   ),
   'schedule-index-failed': warn(
     'waits',
@@ -296,12 +296,12 @@ export const objectStoreEvents: LogEvents = {
   'object-store-failed': error(
     'waits',
     'Requests to the object store fail. It is an error at startup, and a warning later.',
-    'Read `reason`. See [The object store is failing](../operations/alerts-backups.md#the-object-store-is-failing).',
+    'Read `reason`. See [The object store is failing](../operate/alerts-features.md#the-object-store-is-failing).',
   ),
   'remote-read-failed': warn(
     'waits',
     'Remote data could not be read. Its consumers wait.',
-    'Read `reason`. See [When the store is unavailable](../operations/object-store-outages.md).',
+    'Read `reason`. See [When the store is unavailable](../operate/object-stores.md#when-the-object-store-is-unavailable).',
   ),
   'object-corrupt': error(
     'hardware',
@@ -311,22 +311,22 @@ export const objectStoreEvents: LogEvents = {
   'remote-data-discarded': warn(
     'requested',
     'A partition discarded its remote data, as a `begin-anew` object requested.',
-    'Nothing, if you [requested it](../operations/object-store-outages.md#a-wrong-or-empty-store). Otherwise check who can write to the store.',
+    'Nothing, if you [requested it](../operate/object-stores.md#a-wrong-or-empty-store). Otherwise check who can write to the store.',
   ),
   'objects-set-aside': warn(
     'hardware',
     'A new leader lacks records that the store has, so they were set aside.',
-    '[Restore them](../operations/restore-tiered-topics.md#deleted-topics-and-unclean-elections) before they expire, if you need them.',
+    '[Restore them](../operate/tiered-storage.md#deleted-topics-and-unclean-elections) before they expire, if you need them.',
   ),
   'restore-point-failed': warn(
     'waits',
     'Attempts to take a restore point failed. The first failure has the level `info`.',
-    'Read `reason`. See [Backups are stale](../operations/alerts-backups.md#backups-are-stale).',
+    'Read `reason`. See [Backups are stale](../operate/alerts-features.md#backups-are-stale).',
   ),
   'restore-point-partial': warn(
     'advice',
     'A restore point lacks topics or groups, because partitions were unavailable.',
-    'Run `sluice doctor`. See [Partial restore points](../operations/partial-backups.md#partial-restore-points).',
+    'Run `sluice doctor`. See [Partial restore points](../operate/restore-options.md#partial-restore-points).',
   ),
   'backup-omits-credentials': warn(
     'advice',
@@ -341,17 +341,17 @@ export const objectStoreEvents: LogEvents = {
   'mirror-stopped': error(
     'stops',
     'A mirror partition stopped, and does not resume.',
-    'See [A mirror has stopped](../operations/alerts-mirrors.md#a-mirror-has-stopped).',
+    'See [A mirror has stopped](../operate/alerts-features.md#a-mirror-has-stopped).',
   ),
   'mirror-waits': warn(
     'waits',
     'A mirror partition cannot copy records, and keeps trying.',
-    'Read `reason`. See [A mirror is waiting](../operations/alerts-mirrors.md#a-mirror-is-waiting).',
+    'Read `reason`. See [A mirror is waiting](../operate/alerts-features.md#a-mirror-is-waiting).',
   ),
   'mirror-partial': warn(
     'advice',
     'A mirror omits settings, ACLs, groups or other state of its source.',
-    'Create what `reason` names yourself before you promote. See [A mirror is partial](../operations/alerts-mirrors.md#a-mirror-is-partial).',
+    'Create what `reason` names yourself before you promote. See [A mirror is partial](../operate/alerts-features.md#a-mirror-is-partial).',
   ),
   'object-store-works': info('The object store works again.'),
   'restore-point-taken': info('A restore point is complete.'),

@@ -20,7 +20,7 @@ export const clientEvents: LogEvents = {
   'records-not-acknowledged': warn(
     'stops',
     'Records of `sendMany` failed after the call had resolved.',
-    'Await `flush`, which rejects with the error, and check its [`outcome`](../guides/error-handling.md#did-the-operation-happen) before you send them again.',
+    'Await `flush`, which rejects with the error, and check its [`outcome`](../build/error-handling.md#did-the-operation-happen) before you send them again.',
   ),
   'transaction-not-aborted': warn(
     'waits',
@@ -50,7 +50,7 @@ export const clientEvents: LogEvents = {
   'group-partitions-stuck': warn(
     'waits',
     'The group has made no progress for `stuckAfterMs`.',
-    'Read `reason`. See [A consumer group lags](../operations/troubleshooting-consumers.md#a-consumer-group-lags).',
+    'Read `reason`. See [A consumer group lags](../operate/troubleshooting.md#a-consumer-group-lags).',
   ),
   'group-member-waits': warn(
     'waits',
@@ -92,7 +92,7 @@ export const handlersEvents: LogEvents = {
   'handler-abandoned': warn(
     'waits',
     'A handler kept running after its time limit.',
-    'Pass its `signal` to the calls that it awaits. See [Time limit](../guides/handlers.md#time-limit).',
+    'Pass its `signal` to the calls that it awaits. See [Time limit](../build/consuming.md#time-limit).',
   ),
   'queue-handlers-stuck': warn(
     'waits',
@@ -127,7 +127,7 @@ export const handlersEvents: LogEvents = {
   'job-result-not-stored': warn(
     'stops',
     'A job completed, but its result was too large or not JSON.',
-    'Return less, or raise `results.bytesMax`. See [Results and progress](../guides/job-status.md#results-and-progress).',
+    'Return less, or raise `results.bytesMax`. See [Results and progress](../build/job-status.md#results-and-progress).',
   ),
   'retry-not-written': warn(
     'waits',
@@ -162,7 +162,7 @@ export const handlersEvents: LogEvents = {
   'former-retries-kept': warn(
     'waits',
     'A new group may receive the retries of an earlier group with the same name.',
-    'Fix what `reason` names. To discard them, [purge the queue](../guides/job-status.md#purge-a-queue).',
+    'Fix what `reason` names. To discard them, [purge the queue](../build/job-status.md#purge-a-queue).',
   ),
   'former-retries-discarded': info(
     'A new group discarded the retries of an earlier group with the same name.',

@@ -10,12 +10,12 @@ export const nodeEvents: LogEvents = {
   'clock-skewed': warn(
     'waits',
     'The host’s clock is `aheadMs` ahead of the cluster time, or behind if that is negative. The node uses the cluster time.',
-    '[Synchronize the clock](../operations/clocks.md#a-clock-is-wrong).',
+    '[Synchronize the clock](../operate/clocks.md#a-clock-is-wrong).',
   ),
   'clock-unconfirmed': warn(
     'waits',
     'The hosts’ clocks disagree, and no majority shows which is right.',
-    '[Synchronize the clocks, or start another node](../operations/clocks.md#the-time-is-unconfirmed).',
+    '[Synchronize the clocks, or start another node](../operate/clocks.md#the-time-is-unconfirmed).',
   ),
   'clock-agreed': info('The host’s clock agrees with the cluster time again.'),
   'uncaught-exception': error(
@@ -36,18 +36,18 @@ export const nodeEvents: LogEvents = {
   'shutdown-incomplete': error(
     'stops',
     'The node exits without finishing the steps and closing the directories in `unfinished`. `hung` lists the file operations that did not return.',
-    '[Check the disk](../operations/hung-disk.md#shutdown), or raise `shutdown.close.timeout.ms` if nothing hung. The next start recovers those directories as after a crash.',
+    '[Check the disk](../operate/high-availability.md#shutdown), or raise `shutdown.close.timeout.ms` if nothing hung. The next start recovers those directories as after a crash.',
   ),
   'disk-hung': error(
     'waits',
     'The `operation` on `file` has not returned for `durationMs`. Work on `directory` waits for it.',
-    '[Check the disk and the kernel log](../operations/hung-disk.md).',
+    '[Check the disk and the kernel log](../operate/high-availability.md#hung-disks).',
   ),
   'disk-responds': info('No file operation in `directory` hangs any more.'),
   'controller-resigned': warn(
     'waits',
     'The active controller resigned because its metadata disk hangs, or because brokers that reach other voters cannot reach it. Another one takes over.',
-    '[Check the disk](../operations/hung-disk.md) or the network links that `reason` names.',
+    '[Check the disk](../operate/high-availability.md#hung-disks) or the network links that `reason` names.',
   ),
   'broker-process-exited': error(
     'waits',
@@ -97,12 +97,12 @@ export const nodeEvents: LogEvents = {
   'node-request-retrying': warn(
     'waits',
     "Another node keeps rejecting this node's requests.",
-    'Read `code` and `reason`. See [Troubleshooting](../operations/troubleshooting-nodes.md#a-node-does-not-start-or-join).',
+    'Read `code` and `reason`. See [Troubleshooting](../operate/troubleshooting.md#a-node-does-not-start-or-join).',
   ),
   'connection-ended': warn(
     'waits',
     'A connection to another node ended. It is a warning only if a TLS certificate was not trusted.',
-    "Read `message`, and check both nodes' [certificates](../security/tls.md).",
+    "Read `message`, and check both nodes' [certificates](../operate/tls.md).",
   ),
   'grpc-version-untested': warn(
     'advice',
@@ -134,7 +134,7 @@ export const securityEvents: LogEvents = {
   certificate: warn(
     'advice',
     "A TLS certificate's subject and validity. It is a warning only if the certificate expires soon or is not yet valid.",
-    "[Renew it](../operations/alerts-cluster.md#a-certificate-is-expiring), or check the host's clock.",
+    "[Renew it](../operate/alerts.md#a-certificate-is-expiring), or check the host's clock.",
   ),
   'certificates-unusable': error(
     'waits',
@@ -144,7 +144,7 @@ export const securityEvents: LogEvents = {
   'node-handshake-failed': error(
     'waits',
     "A new connection to another node fails on that node's certificate, or on this node's certificate or password.",
-    '[Fix the cause](../operations/alerts-cluster.md#a-handshake-would-fail) that `reason` gives before any node restarts.',
+    '[Fix the cause](../operate/alerts.md#a-handshake-would-fail) that `reason` gives before any node restarts.',
   ),
   'token-keys-missing': error(
     'stops',
@@ -164,7 +164,7 @@ export const securityEvents: LogEvents = {
   'audit-records-lost': warn(
     'waits',
     'The audit topic did not acknowledge the record in `line` within 5 s, so it is kept in this log. It may also reach the topic.',
-    'Run `sluice doctor`, and read `cause` if the write failed. See [Audit log](../security/audit-log.md).',
+    'Run `sluice doctor`, and read `cause` if the write failed. See [Audit log](../operate/authorization.md#audit-log).',
   ),
   audit: info('An audit record, in `line`.'),
 }
@@ -173,12 +173,12 @@ export const quorumEvents: LogEvents = {
   'quorum-without-leader': warn(
     'waits',
     'The node knows of no active controller.',
-    'Start the controllers in `silent`. See [No controller is active](../operations/troubleshooting.md#no-controller-is-active).',
+    'Start the controllers in `silent`. See [No controller is active](../operate/troubleshooting.md#no-controller-is-active).',
   ),
   'quorum-not-a-voter': warn(
     'advice',
     'This controller started as an observer, because it is new or has a new disk.',
-    'Run `sluice quorum add-voter ID`. After a disk replacement, [remove the old voter first](../operations/replace-failed-disk.md#4-make-the-controller-a-voter-again).',
+    'Run `sluice quorum add-voter ID`. After a disk replacement, [remove the old voter first](../operate/disk-failures.md#4-make-the-controller-a-voter-again).',
   ),
   'topic-deletion-unconfirmed': warn(
     'stops',
@@ -188,7 +188,7 @@ export const quorumEvents: LogEvents = {
   'quorum-election-delayed': warn(
     'waits',
     'A bare majority of the voters is running, and waits for one more. `reason` is `restarted` if any of them may have an older copy of its disk, and `stale` if one does.',
-    'Start the other controllers. See [Restore a disk from a copy](../operations/restore-disk-copy.md#when-an-election-waits).',
+    'Start the other controllers. See [Restore a disk from a copy](../operate/disk-failures.md#when-an-election-waits).',
   ),
   'metadata-log-incomplete': warn(
     'hardware',
@@ -198,12 +198,12 @@ export const quorumEvents: LogEvents = {
   'metadata-state-lost': error(
     'hardware',
     'The node has no intact metadata snapshot, and the start of its metadata log is deleted. It does not vote until it has fetched the state from the leader.',
-    'Keep the other controllers running, and check the disk. If most controllers are affected, [recover the quorum](../operations/recover-lost-quorum.md).',
+    'Keep the other controllers running, and check the disk. If most controllers are affected, [recover the quorum](../operate/recover-lost-quorum.md).',
   ),
   'quorum-stopped': error(
     'stops',
     'A write to the metadata log failed, so this node left the quorum.',
-    'If the disk is full, free some space, and the node resumes. Otherwise [replace the disk](../operations/replace-failed-disk.md).',
+    'If the disk is full, free some space, and the node resumes. Otherwise [replace the disk](../operate/disk-failures.md#replace-a-failed-disk).',
   ),
   'quorum-fetch-corrupt': warn(
     'waits',
@@ -213,7 +213,7 @@ export const quorumEvents: LogEvents = {
   'snapshot-corrupt': error(
     'hardware',
     "A metadata snapshot is corrupt. The node uses an older one, or the leader's state.",
-    'Check the disk. See [The metadata log](../operations/metadata-log.md).',
+    'Check the disk. See [The metadata log](../operate/storage.md#the-metadata-log).',
   ),
   'snapshot-failed': warn(
     'waits',
@@ -238,7 +238,7 @@ export const quorumEvents: LogEvents = {
   'broker-unreachable': warn(
     'waits',
     'This broker cannot connect to one that has just started.',
-    'If it continues, check DNS and the advertised address of `brokerId`. See [Address changes](../operations/upgrades.md#address-changes).',
+    'If it continues, check DNS and the advertised address of `brokerId`. See [Address changes](../operate/upgrades.md#address-changes).',
   ),
   'broker-fenced': warn(
     'waits',
@@ -248,7 +248,7 @@ export const quorumEvents: LogEvents = {
   'unclean-election': warn(
     'hardware',
     'A replica that may lack acknowledged records became leader.',
-    'Run `sluice why topic NAME`, and produce the lost records again if you can. See [Unclean elections](../operations/replace-failed-disk.md#unclean-elections).',
+    'Run `sluice why topic NAME`, and produce the lost records again if you can. See [Unclean elections](../operate/disk-failures.md#unclean-elections).',
   ),
   'quorum-leadership': info("The quorum's leader or epoch changed."),
   'quorum-restarted': info('The node rejoined the quorum after `quorum-stopped`.'),

@@ -32,7 +32,7 @@ const levels = ['error', 'warn', 'info', 'debug']
 
 const introduction = `Nodes and the SDK log named events. The names are stable, so you can alert on them. The wording of their fields may change.
 
-A node's [log](../operations/monitoring.md#logs) has the name in \`msg\`. The SDK passes it to the client's [logger](../guides/client-configuration.md#logging). An event with several levels is listed with its highest. The [kind](warnings.md) of a warning or an error says why Sluice may continue.`
+A node's [log](../operate/monitoring.md#logs) has the name in \`msg\`. The SDK passes it to the client's [logger](../build/client.md#logging). An event with several levels is listed with its highest. The [kind](warnings.md) of a warning or an error says why Sluice may continue.`
 
 export function logEventsPage(): Page {
   const sources = globSync('src/**/*.ts', { cwd: root }).map(

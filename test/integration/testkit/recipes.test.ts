@@ -10,7 +10,7 @@ import { type Client } from '../../../src/app/sdk/index.ts'
 import { TestCluster } from '../../../src/testkit/index.ts'
 import { asFiles, importSnippet, snippetsOf } from '../../snippets.ts'
 
-const tutorial = snippetsOf('docs/tutorial.md').map((module) =>
+const tutorial = snippetsOf('docs/start/tutorial.md').map((module) =>
   module.replace("from 'node:test'", "from 'vitest'"),
 )
 await asFiles(tutorial, async (paths) => import(paths.at(-1) ?? '') as Promise<unknown>)
@@ -25,7 +25,7 @@ interface Service {
 
 test('a graceful shutdown completes the open request and the running job', async () => {
   const { startService } = await importSnippet<Service>(
-    'docs/recipes/graceful-shutdown.md',
+    'docs/build/graceful-shutdown.md',
     'service.ts',
   )
   await using cluster = await TestCluster.start({ brokers: 1 })

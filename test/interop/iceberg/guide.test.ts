@@ -6,7 +6,7 @@ import { root } from '../../../scripts/docs/page.ts'
 import { Project } from '../manual-project.ts'
 import { canRunPythonReaders, queryDuckdb, runWithReaders } from './python-readers.ts'
 
-const page = 'docs/guides/iceberg-tables.md'
+const page = 'docs/build/iceberg-tables.md'
 
 describe.runIf(canRunPythonReaders())('the guide to Iceberg tables', () => {
   test('every query returns the rows that the page shows', async () => {

@@ -11,7 +11,7 @@ import { Project } from '../manual-project.ts'
 import { startTestPostgres } from '../test-postgres.ts'
 import { isInterop } from './pipeline.ts'
 
-const page = 'docs/guides/postgres-pipeline.md'
+const page = 'docs/build/postgres-pipeline.md'
 const polling = { timeout: 120_000, interval: 1000 }
 
 test.runIf(isInterop && canRunPythonReaders())(

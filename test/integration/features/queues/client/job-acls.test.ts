@@ -1,4 +1,4 @@
-/** Runs each call of `client.jobs` as a separate principal, which has only the ACLs of `docs/security/required-acls.md`. */
+/** Runs each call of `client.jobs` as a separate principal, which has only the ACLs of `docs/reference/required-acls.md`. */
 import { expect, test } from 'vitest'
 import { type NewAcl } from '../../../../../src/client/admin/security-admin.ts'
 import { RetryAfterError } from '../../../../../src/client/handler/retry-policy.ts'
