@@ -1,8 +1,8 @@
-/** Runs the commands and programs of the pages for Python and Go. A comment after a print is its expected output. */
+/** Runs the commands and programs of the page for Python and Go. A comment after a print is its expected output. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { blocksOf } from '../snippets.ts'
+import { blocksOf, shellLinesOf } from '../snippets.ts'
 import { isInstalled } from './external-programs.ts'
 import { Project } from './manual-project.ts'
 import { confluentPython, installed } from './registry/python-packages.ts'
@@ -14,10 +14,10 @@ const isEnabled =
 
 describe.runIf(isEnabled)('with Go and pip', () => {
   test.each([
-    ['python', 'main.py', 'python3 main.py'],
-    ['go', 'main.go', 'go mod tidy && go run .'],
-  ])('the %s examples print what their page says', async (language, file, command) => {
-    const page = `docs/integrations/${language}.md`
+    ['python', 'main.py', 'python3 main.py', 'grpc_tools'],
+    ['go', 'main.go', 'go mod tidy && go run .', 'protoc-gen-go'],
+  ])('the %s examples print what their page says', async (language, file, command, generator) => {
+    const page = 'docs/build/other-languages.md'
     const project = new Project(page)
     const packages = [
       await installed('grpcio-1.86.1', 'grpcio-tools==1.86.1'),
@@ -30,8 +30,9 @@ describe.runIf(isEnabled)('with Go and pip', () => {
       code.replace('127.0.0.1:7092', bootstrap),
     )
     expect(programs).toHaveLength(2)
+    if (language === 'go') await run(shellLinesOf(page, 'go mod init').join('\n'))
     for (const [at, program] of programs.entries()) {
-      await run(blocksOf(page, 'sh')[at] ?? '')
+      await run(shellLinesOf(page, at === 0 ? 'topic create' : generator).join('\n'))
       writeFileSync(join(project.dir, file), program)
       expect(await run(command)).toBe(/print.*(?:#|\/\/) (.*\n)/i.exec(program)?.[1])
     }

@@ -1,4 +1,4 @@
-/** The values in `docs/reference/limits*.md` equal the constants that enforce them. */
+/** The values in `docs/reference/limits.md` equal the constants that enforce them. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { decodedValueCountMax, shownBytesMax } from '../../../src/app/web/records/shown-record.ts'
@@ -29,9 +29,7 @@ import { frameBytesMax } from '../../../src/protocol/grpc/limits.ts'
 import { jsonDepthMax } from '../../../src/protocol/http/request-body.ts'
 import { requestBytesMax } from '../../../src/protocol/kafka/limits.ts'
 
-const page = ['limits', 'limits-requests']
-  .map((name) => readFileSync(`docs/reference/${name}.md`, 'utf8'))
-  .join('')
+const page = readFileSync('docs/reference/limits.md', 'utf8')
 const mib = 1024 * 1024
 
 test.each([
