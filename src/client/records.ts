@@ -36,6 +36,9 @@ export interface ProducerRecord<K, V> {
   /**
    * Schedules delivery at this time, in ms since the Unix epoch on the brokers' clocks. A past time delivers
    * immediately. Without `timestampMs`, the record's timestamp is its delivery time.
+   *
+   * Scheduling requires `acks: 'all'`. In a transaction, a delay counts from the send. `sendMany` returns no `scheduleId`. A
+   * `scheduleId` finds its job for a day after delivery, or for the topic's `sluice.scheduled.receipt.ms`.
    */
   readonly deliverAtMs?: number | undefined
   /** Schedules delivery this many ms after the cluster accepts the record, regardless of clock changes. */
@@ -48,11 +51,19 @@ export interface ProducerRecord<K, V> {
   /**
    * Discards the records with this `deduplicationId` that are sent within this many ms after this one, even once it is
    * delivered. The result of `send` then has `isDuplicate`. From 1 to 366 days. Default: none.
+   *
+   * It is at most `scheduled.delay.max.ms`. `sendMany` and transactions discard duplicates without reporting them, and in a
+   * transaction the ID takes effect shortly after the commit. After an unknown outcome, send the record again: `isDuplicate`
+   * then says whether the first attempt was stored. `send` rejects with `UNKNOWN_OUTCOME` if it is interrupted for more than
+   * five minutes, and with `INVALID_RECORD` if the record turns out to be undeliverable.
    */
   readonly deduplicationWindowMs?: number | undefined
   /**
    * What happens if a record with this `deduplicationId` is pending: `keep` discards the new record (deduplication), and
    * `replace` discards the pending one (debouncing). Default `keep`.
+   *
+   * A replacing record cannot have a window, and ends that of an earlier record. Replacing another sender's record needs
+   * delete permission on the topic, without which the new record is dead-lettered.
    */
   readonly ifPending?: 'keep' | 'replace' | undefined
   /**

@@ -111,6 +111,9 @@ export function defaultAction({ errorClass }: Failure, policy: RetryPolicy): Fai
  * header. The delay replaces `retry.backoff`, and `retry.when` is not called. The attempt counts toward
  * `retry.attempts`, unless `usesAttempt` is false.
  *
+ * The delay has no jitter, and may exceed `backoff.maxMs`. With `usesAttempt: false`, a consumer or a Streams operator
+ * repeats the attempt as after a transient error, without a queue's limit of `retry.waitMsMax`.
+ *
  * @example
  * if (response.status === 429) throw new RetryAfterError(Number(response.headers.get('retry-after') ?? 30) * 1000)
  */

@@ -14,7 +14,18 @@ import { type ConnectorStatus } from './status.ts'
 export interface DatabaseOptions {
   /** Unique in the cluster: up to 48 lowercase letters, digits, `-` and `_`, starting with a letter. */
   readonly name: string
-  /** A URL such as `postgres://app@db.example.com/shop?sslmode=verify-full`. It means what it means to `psql`, and `PGHOST`, `PGUSER` and so on supply omitted parts. */
+  /**
+   * A URL such as `postgres://app@db.example.com/shop?sslmode=verify-full`. It means what it means to `psql`, and `PGHOST`,
+   * `PGUSER` and so on supply omitted parts.
+   *
+   * Unlike `psql`, a connector rejects `target_session_attrs=standby`. It sends no plain-text password without TLS, except
+   * to a loopback address or a Unix socket, or with `sslmode=disable`. Without a root certificate, `verify-full` uses the
+   * public CAs of Node.js. It sets its own timeouts, the time zone UTC, ISO dates and `lc_monetary=C`.
+   *
+   * `connect_timeout` defaults to 15 s. `client_encoding`, `tcp_user_timeout`, `keepalives_interval` and `keepalives_count`
+   * have no effect. GSSAPI, OAuth, `sslcrldir`, `requirepeer`, `sslcertmode=require` and the protocol version parameters are
+   * not supported.
+   */
   readonly database: string
   /** Default: `PGPASSWORD`, or else the entry in `~/.pgpass`. */
   readonly password?: string | undefined
@@ -22,7 +33,11 @@ export interface DatabaseOptions {
 
 /** The options that sources and sinks share. */
 export interface ConnectorOptions extends DatabaseOptions {
-  /** The format of record values. Default `row`. */
+  /**
+   * The format of record values. Default `row`.
+   *
+   * A source's format cannot be changed later.
+   */
   readonly format?: ChangeFormat | undefined
   /** Stops the connector. Its call then resolves. */
   readonly signal?: AbortSignal | undefined
@@ -32,15 +47,34 @@ export interface ConnectorOptions extends DatabaseOptions {
 
 /** Options of `runPostgresSource`. */
 export interface PostgresSourceOptions extends ConnectorOptions {
-  /** Up to 1,000 tables, named as in SQL: `orders`, `sales.orders` or `"Orders"`. Each goes to the topic `NAME.SCHEMA.TABLE`. */
+  /**
+   * Up to 1,000 tables, named as in SQL: `orders`, `sales.orders` or `"Orders"`. Each goes to the topic `NAME.SCHEMA.TABLE`.
+   *
+   * A snapshot reads 512 pages per query, and keeps large sets of keys in a temporary file in `SQLITE_TMPDIR`, `TMPDIR` or
+   * `/var/tmp`. The source writes to no table. It emits an empty heartbeat transaction with `pg_logical_emit_message`, at
+   * most once a second and only while the server has other activity. PostgreSQL rejects `SET UNLOGGED` for a published
+   * table, and a table without a key needs `REPLICA IDENTITY FULL` on every partition that is added.
+   */
   readonly tables: readonly string[]
   /** Up to 1,000 columns, as `TABLE.COLUMN`. A table that is named here has only these columns, which must include its key. */
   readonly includeColumns?: readonly string[] | undefined
-  /** Up to 1,000 columns to leave out, as `TABLE.COLUMN`. A column stays out if it is renamed. */
+  /**
+   * Up to 1,000 columns to leave out, as `TABLE.COLUMN`. A column stays out if it is renamed.
+   *
+   * So does any other column that later takes one of its names. A key column cannot be left out.
+   */
   readonly excludeColumns?: readonly string[] | undefined
-  /** An SQL condition for each table of which only some rows are captured, such as `{ orders: "region = 'eu'" }`. */
+  /**
+   * An SQL condition for each table of which only some rows are captured, such as `{ orders: "region = 'eu'" }`.
+   *
+   * It may use immutable functions and the table's columns, except generated ones.
+   */
   readonly where?: Readonly<Record<string, string>> | undefined
-  /** Partitions of each topic that the source creates. Default: the cluster's `num.partitions`. */
+  /**
+   * Partitions of each topic that the source creates. Default: the cluster's `num.partitions`.
+   *
+   * Partitions that are added later stay empty, so that each key stays in order.
+   */
   readonly partitions?: number | undefined
   /** How long a snapshot may wait for a lock or an open transaction before its table is reported as failed, in ms. It keeps waiting. Default 60 000. */
   readonly snapshotTimeoutMs?: number | undefined
@@ -54,7 +88,14 @@ export interface PostgresOutboxOptions extends Omit<ConnectorOptions, 'format'> 
 
 /** Options of `runPostgresSink` for a copy of all tables of a source. */
 export interface PostgresCopyOptions extends Omit<ConnectorOptions, 'format'> {
-  /** The name of the source. Each of its tables goes to the table with the same schema and name. */
+  /**
+   * The name of the source. Each of its tables goes to the table with the same schema and name.
+   *
+   * A changed row is deleted and inserted if its table has a unique constraint besides its key, or a `GENERATED ALWAYS AS
+   * IDENTITY` column. A column that only the target has gets its default in a new row and keeps its value afterwards, which
+   * needs a key. A table that is removed from the source keeps its rows, and a dropped partition is dropped once it is
+   * empty. More than about 4 MB of changes wait in a temporary table. `sluice_offsets` is in the user's current schema.
+   */
   readonly source: string
   /** Creates each missing table, with its columns and its key. Default false. */
   readonly createTable?: boolean | undefined
@@ -68,15 +109,39 @@ export interface PostgresSinkOptions
       RunOptions<Uint8Array, Uint8Array | undefined>,
       'retry' | 'deadLetter' | 'onFailure' | 'onAttemptFailed'
     > {
-  /** The topic to read. A new sink starts at its beginning. */
+  /**
+   * The topic to read. A new sink starts at its beginning.
+   *
+   * It commits up to 2,000 records at a time, with its offsets in the table's schema. A timestamp must be a string, and one
+   * without a zone is UTC. An existing row keeps the value of a column that has a default and no field. If the table has a
+   * trigger or a foreign key, the records of a partition are written in order. A record that changes a `GENERATED ALWAYS AS
+   * IDENTITY` column does not fit.
+   *
+   * The topic of a source is also written by transaction if the table has such a column, or a key with several spellings,
+   * such as `citext` or `numeric` without a scale.
+   */
   readonly topic: NamedTopic
   /** The table to write, named as in SQL. */
   readonly table: string
   /** `upsert` keeps one row per key, and deletes it for a tombstone. `insert` adds a row per record. Default `upsert`. */
   readonly mode?: 'upsert' | 'insert' | undefined
-  /** The key columns for `upsert`. Default: the table's primary key or, for a new table, the fields of the record key. */
+  /**
+   * The key columns for `upsert`. Default: the table's primary key or, for a new table, the fields of the record key.
+   *
+   * A key column that the value lacks comes from the record key: an object with the key columns, or the text of a single
+   * one.
+   */
   readonly key?: readonly string[] | undefined
-  /** Creates the table if it is missing, adds a column for each new field, and renames and widens columns as a source does. Default false. */
+  /**
+   * Creates the table if it is missing, adds a column for each new field, and renames and widens columns as a source does.
+   * Default false.
+   *
+   * Enums and composite types of a source become `text`. A column that the source drops stays. If the source reuses its name
+   * for another type, or changes a column to an unrelated type, the old column is renamed to `NAME_old1`. It keeps its
+   * values, except in a table that is written by transaction. If another sink writes the table too, the sink stops instead
+   * and names the SQL. In the mode `insert`, an unread record of the earlier type does not fit, so let the sink catch up
+   * first.
+   */
   readonly createTable?: boolean | undefined
   /** Omits fields that have no column. Default false: such a record fails. */
   readonly ignoreUnknownFields?: boolean | undefined

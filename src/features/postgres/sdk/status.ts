@@ -10,7 +10,12 @@ export interface ConnectorStatus {
   readonly name: string
   /** A source reads PostgreSQL, and a sink writes to it. */
   readonly kind: 'source' | 'sink'
-  /** `offline`: no instance has reported for 30 s. `unknown`: the status cannot be read. Only `onStatus` receives `standby`. */
+  /**
+   * `offline`: no instance has reported for 30 s. `unknown`: the status cannot be read. Only `onStatus` receives `standby`.
+   *
+   * `snapshot`: a source is copying at least one table. `retrying`: the database or the cluster is unavailable. `failed`: it
+   * has exited with `error`. `stopped`: it was stopped cleanly.
+   */
   readonly state:
     | 'standby'
     | 'snapshot'

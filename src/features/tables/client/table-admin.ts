@@ -73,6 +73,8 @@ export class TableAdmin {
    * Starts to fill the table again from the topic. Queries see the old rows until the new ones are complete, which
    * `flush` waits for. Rows whose records the topic no longer has are then lost. The table keeps its columns and its
    * UUID, unless `resetColumns` derives the columns again.
+   *
+   * A rebuild continues after a failover. It ends if the topic is deleted, and the old rows then stay.
    */
   async rebuild(
     table: NamedTopic,

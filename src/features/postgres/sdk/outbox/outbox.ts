@@ -35,7 +35,11 @@ export type RunSql = (text: string, values: string[]) => PromiseLike<unknown>
 
 /** A row of the outbox, which is delivered if its transaction commits. */
 export interface OutboxEntry {
-  /** A UUID. It finds a job once that is delivered, and is in the header `sluice-event-id` of an event. */
+  /**
+   * A UUID. It finds a job once that is delivered, and is in the header `sluice-event-id` of an event.
+   *
+   * Until a job is delivered, `get` resolves with undefined, `cancel` cancels nothing, and `result` waits.
+   */
   readonly id: string
 }
 

@@ -210,6 +210,10 @@ export class QueueAdmin {
    * the topic's records, and dead-letter records are kept. The `signal` of a running job aborts. Rejects with
    * `GROUP_ID_NOT_FOUND` unless it is a share group, and with `INVALID_ARGUMENT` if it would discard the jobs of another
    * queue that uses the same retry topic.
+   *
+   * For a shared retry topic, let the other queue's jobs finish, or purge that topic with `scheduled`. Under running workers
+   * the counts are approximate, and a request that has timed out may still arrive and undo an offset reset that was made
+   * meanwhile.
    */
   async purge(given: NamedTopic, options: PurgeOptions): Promise<PurgedQueue> {
     checkPurge(options)

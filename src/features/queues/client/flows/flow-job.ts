@@ -42,7 +42,11 @@ export interface FlowJobOptions extends ParentOptions {
   readonly deliverAtMs?: number | undefined
   /** Replaces the queue's `ttlMs`. It counts from when the job is due. */
   readonly ttlMs?: number | undefined
-  /** The parent runs even if this job is dead or cancelled. Default `false`. */
+  /**
+   * The parent runs even if this job is dead or cancelled. Default `false`.
+   *
+   * If it fails, its unfinished descendants are cancelled. In a chain, only the first job can be optional.
+   */
   readonly optional?: boolean | undefined
 }
 

@@ -158,6 +158,9 @@ export class JobQueue<T = unknown, R = unknown> {
   /**
    * Describes a job of this queue for a flow, without adding it.
    *
+   * `delayMs` and `ttlMs` count from when the job is ready, which for a parent is after its children. A job also takes its
+   * place in the order of its key only then, so a waiting parent does not hold its key.
+   *
    * @example
    * await books.add(book, { children: book.chapters.map((chapter) => pages.job(chapter)) })
    */
@@ -169,7 +172,12 @@ export class JobQueue<T = unknown, R = unknown> {
     return new FlowJob(encodeOnceOpen, options)
   }
 
-  /** Returns an outline of a job's whole flow, or undefined if the job is in none. */
+  /**
+   * Returns an outline of a job's whole flow, or undefined if the job is in none.
+   *
+   * A flow expires after its root is completed or cancelled, once the `results.retentionMs` of the root's queue has elapsed,
+   * but at least five minutes. If the root was cancelled or its queue has no `results`, that time is one day.
+   */
   async flow(id: string, options: CallOptions = {}): Promise<readonly FlowMember[] | undefined> {
     await this.#open(options)
     return this.#deps.admin.queues.getFlow(this.name, id, this.#inGroup('flow', options))
@@ -184,6 +192,12 @@ export class JobQueue<T = unknown, R = unknown> {
    * Starts a worker. A job is completed when `handler` returns, is retried if it throws, and is dead after its last
    * attempt. Unless the program handles `done`, an error that stops the worker is an unhandled rejection.
    * With the URL of a module, its default export runs in `concurrency` threads.
+   *
+   * Each thread loads the module once. In CommonJS, the handler is `module.exports`. A value is validated on the main thread
+   * and copied with `structuredClone`, and console output appears on the process's stdout and stderr. A thread that exits,
+   * has an uncaught error or runs out of heap fails its job with `HANDLER_FAILED`. If the module cannot be loaded within a
+   * minute, or in three attempts for a replacement thread, `done` rejects with `INVALID_ARGUMENT` and no job uses an
+   * attempt.
    */
   work(handler: JobHandler<T, R> | URL, options: WorkOptions<T> = {}): JobWorker {
     return this.#work({ method: 'work', handler, options })
@@ -329,7 +343,20 @@ export class JobQueue<T = unknown, R = unknown> {
     )
   }
 
-  /** Returns a job by its ID or its `{ uniqueId }`, or undefined if the queue has no such job or its status has expired. Rejects with `JOB_STATUS_EVICTED` after an eviction. */
+  /**
+   * Returns a job by its ID or its `{ uniqueId }`, or undefined if the queue has no such job or its status has expired.
+   * Rejects with `JOB_STATUS_EVICTED` after an eviction.
+   *
+   * - Once a status has expired, or after a purge, earlier jobs of its partition that succeeded without a status are unknown
+   *   too. Purged jobs are `cancelled`, for the last 1,000 ranges of consecutive ones in each partition.
+   * - A dead job that is retried after its status has expired keeps its ID, but is no longer found.
+   * - A job of an open transaction is `waiting`.
+   * - A job in a long backoff whose status is evicted loses only its error, progress and displayed attempts. If its retry
+   *   record is lost, as by `sluice scheduled cancel` or a restore of one topic, it stays `retrying` until it is cancelled
+   *   or its status expires.
+   * - While receipts fill a tenth of `scheduled.pending.max.records`, the ID of a new delayed job finds it only for minutes
+   *   after its end.
+   */
   async get(id: JobSelector, options: CallOptions = {}): Promise<JobDetails<T, R> | undefined> {
     const codec = await this.#open(options)
     const job = await this.#deps.admin.queues.getJob(this.name, id, {
@@ -361,7 +388,13 @@ export class JobQueue<T = unknown, R = unknown> {
     })
   }
 
-  /** Counts the jobs in each state. */
+  /**
+   * Counts the jobs in each state.
+   *
+   * Counts and lists cover all priority levels, and omit jobs that were cancelled while they were scheduled. A state is
+   * approximate if its leaders have not finished reading within half of `timeoutMs`, or if records are corrupt or their
+   * object store is unavailable. A leader starts over after a leader change or a compaction.
+   */
   async counts(options: JobCountOptions = {}): Promise<JobCounts> {
     checkSelector('counts', options, ['exact', 'quick'])
     await this.#open(options)
@@ -372,6 +405,9 @@ export class JobQueue<T = unknown, R = unknown> {
    * Waits until a job is completed, and resolves with what its handler returned. The queue needs `results`. Rejects with
    * `JOB_FAILED`, `JOB_CANCELLED`, `JOB_STATUS_EVICTED` or `JOB_NOT_FOUND`, and with `TIMED_OUT` after `timeoutMs`, which leaves the job as it is.
    * With a `signal` and no `timeoutMs`, it waits until the signal aborts.
+   *
+   * It polls, which adds up to a fifth of the time waited, and at most 0.5 s. If the result was too large or was not JSON,
+   * it rejects with `SERIALIZATION_FAILED`, and the job does not run again.
    */
   async result(id: JobSelector, options: CallOptions = {}): Promise<R> {
     if ((await this.#open(options)).queue.definition.results === undefined)
@@ -384,14 +420,24 @@ export class JobQueue<T = unknown, R = unknown> {
     )) as R
   }
 
-  /** Runs a scheduled or retrying job now, or gives a dead job its attempts again. The job keeps its ID. */
+  /**
+   * Runs a scheduled or retrying job now, or gives a dead job its attempts again. The job keeps its ID.
+   *
+   * A dead child stays dead if its parent has run without it.
+   */
   async retry(id: JobSelector, options: RetryOptions = {}): Promise<RetriedJob> {
     checkSelector('retry', options, ['allGroups'])
     await this.#open(options)
     return this.#deps.admin.queues.retryJob(this.name, id, { ...options, group: this.name })
   }
 
-  /** Cancels an unfinished job. If it is running, its handler's `signal` aborts. */
+  /**
+   * Cancels an unfinished job. If it is running, its handler's `signal` aborts.
+   *
+   * It also cancels a dead parent, with its descendants. One of those that a worker has prefetched may still start. The
+   * cancellation of a job in a long backoff is never evicted, so the call rejects with `POLICY_VIOLATION` once those fill
+   * half of `share.coordinator.job.status.max.bytes`.
+   */
   async cancel(id: JobSelector, options: CallOptions = {}): Promise<CancelledJob> {
     await this.#open(options)
     return this.#deps.admin.queues.cancelJob(this.name, id, {

@@ -27,7 +27,12 @@ const optionNames = [
   'debounceMsMax',
 ] satisfies (keyof OutboxJobOptions)[]
 
-/** Options of a job in an outbox. A `delayMs` counts from the call, on the database's clock. */
+/**
+ * Options of a job in an outbox. A `delayMs` counts from the call, on the database's clock.
+ *
+ * So does a `ttlMs`. Duplicates are discarded at delivery, which is also when a deduplication window starts, and the ID of a
+ * duplicate finds the original. An ordered queue takes neither a `uniqueId` nor a `deduplicationId`.
+ */
 export type OutboxJobOptions = Pick<
   AddJobOptions,
   | 'priority'

@@ -57,22 +57,38 @@ export interface ScheduleInput<K, V> {
   readonly cron?: string | undefined
   /** The IANA time zone of `cron`, such as `Europe/Berlin`, or an offset such as `+05:30`. Default `UTC`. */
   readonly timeZone?: string | undefined
-  /** The interval in ms, from 1000 to 366 days. The first occurrence is one interval after the call, or at `startAtMs`. */
+  /**
+   * The interval in ms, from 1000 to 366 days. The first occurrence is one interval after the call, or at `startAtMs`.
+   *
+   * Later occurrences do not drift, and keep their phase through a pause.
+   */
   readonly everyMs?: number | undefined
   /**
    * After an outage, the first missed occurrence produces a record, and so does each one that is at most this many ms
    * late. The others are skipped. Default: 366 days.
    */
   readonly catchUpMs?: number | undefined
-  /** No occurrence is before this time, in ms since the Unix epoch. With `everyMs`, it is the first. Default: now. */
+  /**
+   * No occurrence is before this time, in ms since the Unix epoch. With `everyMs`, it is the first. Default: now.
+   *
+   * Occurrences before the call are not made up.
+   */
   readonly startAtMs?: number | undefined
   /** No occurrence is after this time, in ms since the Unix epoch. Default: none. */
   readonly endAtMs?: number | undefined
-  /** The schedule ends once this many occurrences have produced a record. Default: no limit. */
+  /**
+   * The schedule ends once this many occurrences have produced a record. Default: no limit.
+   *
+   * They count from when the schedule first had a maximum. Skipped occurrences and manual runs do not count.
+   */
   readonly countMax?: number | undefined
   /** The share group of a queue. An occurrence is skipped while the schedule's previous job is unfinished in it. Default: none. */
   readonly skipIfUnfinishedIn?: string | undefined
-  /** The key of each record. Default: none. */
+  /**
+   * The key of each record. Default: none.
+   *
+   * It selects the partition. Without a key, the schedule's name does.
+   */
   readonly key?: K | undefined
   /** The value of each record. */
   readonly value: V
@@ -114,7 +130,13 @@ export interface Schedule {
   readonly nextAtMs?: number
   /** Time of the latest occurrence or manual run that produced a record, in ms since the Unix epoch. Absent before the first. */
   readonly lastAtMs?: number
-  /** The owner: the principal that created the schedule. Its records are written with that principal's ACLs and quota. */
+  /**
+   * The owner: the principal that created the schedule. Its records are written with that principal's ACLs and quota.
+   *
+   * On each broker that leads a partition of `__scheduled`, occurrences have a separate budget from the owner's producers,
+   * and quotas for a client ID do not apply. An occurrence over the quota waits for at most ten minutes, which counts as an
+   * outage.
+   */
   readonly principal: string
   /** Why the schedule is not delivering now, such as a deleted topic. It continues when that is fixed. */
   readonly problem?: string
@@ -213,6 +235,9 @@ export class ScheduleAdmin {
   /**
    * Creates a schedule, or replaces its definition. An existing schedule stays paused if it is, and keeps its next
    * occurrence unless `cron`, `timeZone`, `everyMs` or `startAtMs` changes. Requires write permission on the topic.
+   *
+   * For 30 s after a clock jump of more than 30 s, creating, resuming or changing the timing of a schedule waits, and may
+   * time out.
    *
    * @throws SluiceError `INVALID_ARGUMENT` for an invalid option, expression or time zone, `MESSAGE_TOO_LARGE`,
    * `POLICY_VIOLATION` at the limit of schedules, and `GROUP_ID_NOT_FOUND` if `skipIfUnfinishedIn` names no share group.
@@ -348,6 +373,9 @@ export class ScheduleAdmin {
   /**
    * Produces one record now, even if the schedule is paused, has ended or has an unfinished job. The next occurrence and
    * the count toward `countMax` do not change. Requires write permission on the topic.
+   *
+   * It rejects with `POLICY_VIOLATION` if the owner has used up its share of `scheduled.pending.max.records`. The SDK's own
+   * retries add no second record, unless 16 other runs happen between two attempts.
    *
    * @throws SluiceError `RESOURCE_NOT_FOUND` if there is no such schedule.
    */

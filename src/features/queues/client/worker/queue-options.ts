@@ -27,6 +27,10 @@ export interface QueueOptions {
   /**
    * Lock duration: how long a worker may be unresponsive before its records are redelivered, in ms. Locks are renewed
    * automatically, so this covers a frozen process or a failed host and does not limit handlers. Default 15 000.
+   *
+   * While a handler blocks the event loop, a thread takes over the renewals after 3 s. It opens its own connections, with
+   * the client's credentials or its latest access token. With a duration of only a few seconds, choose one above the longest
+   * time that a handler blocks. A handler that succeeds after it has lost its lock still completes its record.
    */
   readonly lockMs?: number
   /** Time that handlers have to finish after a stop request before their signal aborts, in ms. Default 30 000. */
@@ -86,11 +90,24 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
   readonly concurrency?: number
   /** Retry policy, as in `consumer.run`, but the default is 5 attempts and any worker may make the next attempt. */
   readonly retry?: Partial<NonNullable<RunOptions['retry']>> & {
-    /** Topic for records whose backoff exceeds a minute. It is created when needed. Default: `TOPIC.GROUP.retry`. */
+    /**
+     * Topic for records whose backoff exceeds a minute. It is created when needed. Default: `TOPIC.GROUP.retry`.
+     *
+     * The worker creates it at its start if `backoff` can exceed a minute, with `cleanup.policy=delete` and a
+     * `max.message.bytes` of 64 MiB. It copies the replication factor, `min.insync.replicas`,
+     * `unclean.leader.election.enable` and `retention.ms` of the queue's topic, and its `retention.bytes` times its
+     * partition count. An existing retry topic is never changed, and running workers find a new one within 30 s.
+     *
+     * A job there is dead if the queue's topic is recreated. It is still retried after an offset reset, and so runs twice if
+     * the reset covers its original record.
+     */
     readonly topic?: NamedTopic
     /**
      * A `RetryAfterError` with `usesAttempt: false` uses an attempt after all if the job would then be older than this
      * many ms. Default 604 800 000, which is 7 days.
+     *
+     * The age is counted as for `ttlMs`. During such a wait the job is `retrying`, and holds up its key in an ordered queue.
+     * `onAttemptFailed` receives `isTransient: true`, and each start counts toward the rate limits.
      */
     readonly waitMsMax?: number
   }
@@ -122,6 +139,8 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
   /**
    * This run starts at most `max` attempts within any period of `intervalMs`. Other workers have their own limits, and
    * receive the records that this one may not start. Default: no limit.
+   *
+   * Retries count. The limit is kept in memory, so a restarted worker has its full allowance.
    */
   readonly rateLimit?: { readonly max: number; readonly intervalMs: number }
 }

@@ -84,6 +84,9 @@ export interface DeadLetterRetryResult {
   /**
    * Records not retried because the dead-letter topic holds only their original location: they were too large for it and
    * the original cannot be read, or their share group does not set `errors.deadletterqueue.copy.record.enable`.
+   *
+   * A record that was too large has the header `dead-letter-lacks`, which only releases up to 0.5.0 wrote. Its original is
+   * read from the source topic, and compared with the length and CRC-32C in `dead-letter-checksum`.
    */
   readonly incompleteCount: number
 }
@@ -114,6 +117,9 @@ const pageBytesMax = 4 * 1024 * 1024
 /**
  * Manages dead-letter records. Available as `client.admin.deadLetters`. Every call accepts `signal` and a per-request
  * `timeoutMs`, requires read permission on the topic, and rejects with `SluiceError`.
+ *
+ * A topic counts as a dead-letter topic if its name ends in `.dead`, it has a `.settled` topic, or the first record read
+ * from it is a dead-letter record.
  *
  * @example
  * const { reasons } = await client.admin.deadLetters.list('jobs.dead')
@@ -170,6 +176,14 @@ export class DeadLetterAdmin {
    * that group reads this topic, the call rejects with `POLICY_VIOLATION` and retries nothing. A scheduled record is delivered once, unless its reason
    * states that an earlier attempt may have succeeded. A record from a dead-letter topic is written before it is marked
    * as handled, so the next call duplicates it if this call is interrupted in between.
+   *
+   * A stopped group counts as a reader while it has offsets, and a consumer without a group is not found. In its original
+   * topic, a retry has a first header `sluice-retry-group` with the value `TOPIC GROUP`, which handlers do not see. The
+   * header is omitted in a compacted topic, and if the record would not fit with it. After an offset reset, the group that
+   * failed receives both the original and the retry.
+   *
+   * The job of an ordered queue goes to its key's current partition. A job that goes to the retry topic is listed as dead
+   * until a worker starts it.
    */
   async retry(
     topic: NamedTopic,
