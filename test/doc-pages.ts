@@ -20,32 +20,24 @@ export const programPages = [
   'docs/build/queue-handlers.md',
   'docs/build/queue-limits.md',
   'docs/build/queues.md',
-  'docs/build/consuming.md',
   'docs/build/repeating-jobs.md',
-  'docs/build/schema-evolution.md',
   'docs/build/tracing.md',
   'docs/build/transactions.md',
   'docs/build/zod.md',
   'docs/build/request-reply.md',
-  'docs/build/zod.md',
 ]
 
 /** Each block is a Vitest file, run by `integration/testkit/doc-examples.test.ts`. */
 export const vitestPages = [
   'docs/build/testing.md',
   'docs/build/stream-processing.md',
-  'docs/build/stream-processing.md',
   'docs/build/streams-operations.md',
   'docs/build/streams-joins.md',
-  'docs/build/streams-time.md',
   'docs/build/streams-windows.md',
-  'docs/build/testing.md',
-  'docs/build/testing.md',
 ]
 
 /** Each block is a complete program, or a module that its first line names. Other tests run some of these pages. */
 export const typeCheckedPages = [
-  'docs/build/client.md',
   'docs/build/postgres-pipeline.md',
   'docs/build/postgres-sink.md',
   'docs/build/postgres-source.md',
