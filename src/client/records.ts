@@ -124,7 +124,7 @@ export interface ProducerOptions {
   readonly idempotent?: boolean
   /** Compression codec. Default `none`. */
   readonly compression?: CompressionName
-  /** Maximum batch size, in bytes. A larger record is sent in its own batch. Default 131 072. */
+  /** Maximum batch size, from 512 bytes to 1 MiB. A larger record is sent in its own batch. Default 131 072. */
   readonly batchBytesMax?: number
   /** Maximum wait for a batch to fill while others are in flight, in ms. An idle producer never waits. Default 5. */
   readonly lingerMs?: number

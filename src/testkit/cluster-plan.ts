@@ -26,7 +26,8 @@ export interface TestClusterOptions {
   readonly seed?: string | number
   /**
    * The date at which the virtual clock starts: a `Date`, a time in ms since the Unix epoch, or `host` for the host's
-   * date. Use `host` if the code under test passes `Date.now()` to the cluster. Default: 2026-01-01T00:00:00Z.
+   * date. It must be between the years 2002 and 2200. Use `host` if the code under test passes `Date.now()` to the
+   * cluster, although that falls behind after an `advance`. Default: 2026-01-01T00:00:00Z.
    */
   readonly startAt?: Date | number | 'host'
   /**

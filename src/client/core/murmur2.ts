@@ -33,7 +33,7 @@ export function murmur2(bytes: Uint8Array): number {
   return hash ^ (hash >>> 15)
 }
 
-/** The partition of a key, for a topic of `partitionCount` partitions. */
+/** The partition of a key, for a topic of `partitionCount` partitions. Pass the bytes that the topic stores. */
 export function partitionOfKey(key: Uint8Array, partitionCount: number): PartitionIndex {
   return ((murmur2(key) & 0x7fffffff) % partitionCount) as PartitionIndex // below the count by construction
 }

@@ -29,6 +29,10 @@ export interface AvroOptions extends SchemaOptions {
    * Converts logical types, including those of Kafka Connect and Debezium. A timestamp in milliseconds is a `Date`. A
    * decimal (`'40.58'`), date, time, UUID or any other timestamp is a string. A value that would be rounded is
    * rejected. Default false: a logical type is a value of its underlying type.
+   *
+   * The `connect.name` forms are `Date` and `Time`, Connect's `Decimal` and `Timestamp`, and Debezium's `Uuid`,
+   * `VariableScaleDecimal`, `MicroTime`, `NanoTime`, and its local `Timestamp`, `MicroTimestamp` and `NanoTimestamp`.
+   * A time must be within one day, except in Debezium's types, which also hold MySQL's intervals.
    */
   readonly logicalTypes?: boolean
   /** Schemas that this one references, by the full name of their type. Each is registered with that name as its subject. */
@@ -45,7 +49,8 @@ export interface ProtobufOptions extends SchemaOptions {
   readonly imports?: Readonly<Record<string, string>>
   /**
    * Represents `Timestamp`, `google.type.Date`, `google.type.TimeOfDay` and `confluent.type.Decimal` as strings, such as
-   * `2030-01-31` and `40.58`. Default false: they are messages like any other.
+   * `2030-01-31` and `40.58`. A `Date` can be written to a `Timestamp` too. An impossible date, or a time with more than
+   * nine fraction digits, is rejected. Default false: they are messages like any other.
    */
   readonly logicalTypes?: boolean
   /**
@@ -60,7 +65,7 @@ export interface ProtobufOptions extends SchemaOptions {
 export interface ValidatorOptions extends SchemaOptions {
   /**
    * What a record holds: the validator's `output`, or its `input`, as in releases up to 0.3.3. The input includes the
-   * fields that the validator strips. Default `output`.
+   * fields that the validator strips, and is not checked against a registered schema. Default `output`.
    */
   readonly writes?: 'input' | 'output'
 }
