@@ -84,7 +84,7 @@ test('schemas are added, checked and shown, and their records are produced and c
     { error_code: 40403, message: 'There is no schema with ID 9.' },
   ])
 
-  // Restore a backup of `_schemas` that lacks the latest ID, as docs/build/schema-registry.md describes.
+  // Restore a backup of `_schemas` that lacks the latest ID, as docs/migrate/from-schema-registry.md describes.
   const copy = (await run('consume _schemas --format json')).stdout
   expect((await run('schema add lost-value new.json')).stdout).toContain('with ID 3.')
   for (const step of [
