@@ -290,10 +290,10 @@ test.each([
   expect(result).toMatchObject({ status, stderr: expect.stringMatching(pattern) as unknown })
 })
 
-test('the first steps of restore-tiered-topics.md run as written', async () => {
+test('the steps of the restore in tiered-storage.md run as written', async () => {
   // Skip the first line, which starts a cluster like the one that is already running.
-  const [, ...lines] = shellLinesOf('docs/operate/tiered-storage.md', 'cluster up').map(
-    (line) => line.replace('file://$PWD/store', url).replace('orders', 'guide'),
+  const [, ...lines] = shellLinesOf('docs/operate/tiered-storage.md', 'cluster up').map((line) =>
+    line.replace('file://$PWD/store', url).replace('orders', 'guide'),
   )
   const listed = async (): Promise<string> => (await cli('backup', 'list', '--store', url)).stdout
   let printed = ''

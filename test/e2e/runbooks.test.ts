@@ -113,7 +113,7 @@ describe('on three nodes', () => {
     const early = await operator.run(['elect', 'unclean', '--yes'])
     expect([early.status, early.stdout]).toEqual([1, expect.stringContaining('Broker 3 is down')])
 
-    operator.open('replace-failed-disk.md')
+    operator.open('disk-failures.md', 'Replace a failed disk')
     expect(await operator.step(1)).toContain(running.status.clusterId)
     await operator.step(2)
     await operator.step(3)
@@ -226,7 +226,7 @@ test(
     await running.cluster.start(1)
     expect(await countRecords(running, 'clicks')).toEqual([10, 10, 10])
 
-    operator.open('full-disk.md')
+    operator.open('disk-failures.md', 'Recover from a full disk')
     expect(await operator.step(1)).toMatch(/\bfull\b/)
     await operator.step(2)
     await operator.finish(3)

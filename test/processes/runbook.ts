@@ -1,4 +1,4 @@
-/** Runs the shell blocks of a page in `docs/operations` against a local cluster, step by step. */
+/** Runs the shell blocks of a page in `docs/operate` against a local cluster, step by step. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, symlinkSync } from 'node:fs'
@@ -6,15 +6,18 @@ import { dirname, join } from 'node:path'
 import { expect } from 'vitest'
 import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
+import { present } from '../../src/base/assert.ts'
 import { command } from './bundled.ts'
 import { type CommandResult, sluice } from './command.ts'
 import { type TemporaryCluster } from './temporary-cluster.ts'
 
-/** Returns the commands of each numbered step of a page, as argument lists. */
-function stepsOf(page: string): Map<number, readonly (readonly string[])[]> {
-  const text = readFileSync(new URL(`../../docs/operations/${page}`, import.meta.url), 'utf8')
+/** Returns the commands of each numbered step of a page, or of its section with this heading, as argument lists. */
+function stepsOf(page: string, heading?: string): Map<number, readonly (readonly string[])[]> {
+  const text = readFileSync(new URL(`../../docs/operate/${page}`, import.meta.url), 'utf8')
   const steps = new Map<number, readonly (readonly string[])[]>()
-  for (const section of text.split(/^## /m)) {
+  const runbook =
+    heading === undefined ? text : text.split(/^## /m).find((one) => one.startsWith(`${heading}\n`))
+  for (const section of present(runbook, `the runbook in ${page}`).split(/^###? /m)) {
     const lines = [...section.matchAll(/```sh\n([^`]*)\n```/g)].flatMap(([, block = '']) =>
       block.split('\n'),
     )
@@ -45,8 +48,8 @@ export class Operator {
       )
   }
 
-  open(page: string): void {
-    this.#steps = stepsOf(page)
+  open(page: string, heading?: string): void {
+    this.#steps = stepsOf(page, heading)
   }
 
   /** Runs the commands of a step, each of which must exit with `status`. Returns their combined output. */
