@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { dirname, join, relative, resolve } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
 import { root } from './docs/page.ts'
-import { siteFiles } from './docs/site/files.ts'
+import { manualPages, siteFiles } from './docs/site/files.ts'
 import { sidebars } from './docs/site/sidebar.ts'
 
 const tools = join(root, 'docs/.vitepress')
@@ -46,18 +46,21 @@ function installTools(): void {
   writeFileSync(installed, lock)
 }
 
-function stagePages(): void {
+async function stagePages(): Promise<void> {
+  await import('./docs/typescript-6.ts')
+  const { sdkReference } = await import('./docs/sdk.ts')
+  const pages = manualPages(root, (await sdkReference()).sitePages)
   rmSync(staging, { recursive: true, force: true })
-  for (const [path, content] of siteFiles(root)) {
+  for (const [path, content] of siteFiles(root, pages)) {
     const target = join(staging, 'pages', path)
     mkdirSync(dirname(target), { recursive: true })
     writeFileSync(target, content)
   }
-  writeFileSync(join(staging, 'site.json'), JSON.stringify({ base, sidebar: sidebars(root) }))
+  writeFileSync(join(staging, 'site.json'), JSON.stringify({ base, sidebar: sidebars(pages) }))
 }
 
 installTools()
-stagePages()
+await stagePages()
 const vitepress = join(tools, 'node_modules/vitepress/bin/vitepress.js')
 run(process.execPath, [vitepress, 'build', '..'])
 process.stdout.write(`The site is in ${relative('.', resolve(tools, '../.site'))}.\n`)

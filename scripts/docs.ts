@@ -1,7 +1,7 @@
 /**
  * `npm run docs`: writes the generated pages of `docs/reference` and the Helm chart's list of settings. With `--check` it writes nothing,
  * and fails if a page is stale.
- * Either way it fails if an entry has no description, a Markdown link is broken or a page is missing from the index.
+ * Either way it fails if an entry has no description, a Markdown link is broken or a page is not in the index exactly once.
  * Arguments select generators by name.
  */
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -9,7 +9,8 @@ import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { brokenLinks } from './docs/links.ts'
 import { type Page, root } from './docs/page.ts'
-import { unlistedPages } from './docs/site/sidebar.ts'
+import { manualPages } from './docs/site/files.ts'
+import { indexProblems } from './docs/site/sidebar.ts'
 
 const generators: Readonly<Record<string, () => Promise<readonly Page[]>>> = {
   configuration: async () => [(await import('./docs/configuration.ts')).configurationPage()],
@@ -22,14 +23,14 @@ const generators: Readonly<Record<string, () => Promise<readonly Page[]>>> = {
   kafka: async () => [(await import('./docs/kafka-compatibility.ts')).compatibilityPage()],
   sdk: async () => {
     await import('./docs/typescript-6.ts')
-    return (await import('./docs/sdk.ts')).sdkPages()
+    const { sdkReference } = await import('./docs/sdk.ts')
+    return [(await sdkReference()).overview]
   },
 }
 
 /** The files of the generators whose set of pages varies. A file that is no longer generated is deleted. */
 const generatedFiles: Readonly<Record<string, string>> = {
   cli: 'docs/reference/cli/*.md',
-  sdk: 'docs/reference/sdk-*/**/*.md',
 }
 
 const { values, positionals } = parseArgs({
@@ -62,7 +63,7 @@ for (const [name, generate] of Object.entries(generators)) {
     else rmSync(join(root, path))
   }
 }
-if (isSelected('links')) problems.push(...brokenLinks(root), ...unlistedPages(root))
+if (isSelected('links')) problems.push(...brokenLinks(root), ...indexProblems(manualPages(root)))
 
 for (const problem of problems) process.stderr.write(`${problem}\n`)
 process.exitCode = problems.length === 0 ? 0 : 1

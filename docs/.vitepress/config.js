@@ -48,7 +48,7 @@ export default defineConfig({
     sidebar,
     outline: [2, 3],
     nav: [
-      { text: 'Get started', link: '/getting-started' },
+      { text: 'Get started', link: '/start/getting-started' },
       { text: 'Manual', link: '/contents' },
       { text: 'SDK', link: '/reference/sdk' },
       { text: 'CLI', link: '/reference/cli' },

@@ -1,4 +1,7 @@
-/** Builds the SDK reference with TypeDoc: an index for each entry point of the package, and a page for each of its exports. */
+/**
+ * Builds the SDK reference with TypeDoc: an index for each entry point of the package, and a page for each of its exports.
+ * Only the site has those pages. The repository keeps an overview that says where to find them.
+ */
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -128,7 +131,12 @@ const options: TypeDocOptions & PluginOptions = {
   },
 }
 
-export async function sdkPages(): Promise<readonly Page[]> {
+export async function sdkReference(): Promise<{
+  /** The page in `docs`. Its problems are those of the whole reference. */
+  readonly overview: Page
+  /** The pages of the site, one of which replaces the overview. */
+  readonly sitePages: readonly Page[]
+}> {
   const app = await Application.bootstrapWithPlugins(options, [])
   const warnings: string[] = []
   app.logger.log = (message, level) => {
@@ -161,7 +169,7 @@ export async function sdkPages(): Promise<readonly Page[]> {
       ]),
     )
     const indexes = modules.map(({ entry, module }) => entryPointPage(entry, module))
-    return [indexPage(warnings), ...indexes, ...exports]
+    return { overview: overviewPage(warnings), sitePages: [indexPage(), ...indexes, ...exports] }
   } finally {
     rmSync(directory, { recursive: true })
   }
@@ -230,15 +238,28 @@ function summaryOf(target: Reflection): string {
   return /^(?:`[^`]*`|[^`])*?\.(?= |$)/.exec(text)?.[0] ?? text
 }
 
-function indexPage(problems: readonly string[]): Page {
+const introduction =
+  'Each entry point of the package is available through `import` and `require`. A failed call rejects with `SluiceError`: see [error codes](errors.md).'
+
+function indexPage(): Page {
   const rows = entryPoints.map(({ name, page, summary }) => [
     `[${code(name)}](${page}.md)`,
     summary,
   ])
+  return referencePage('sdk', [
+    '# SDK reference',
+    `${introduction} Stream processing also throws [\`TopologyError\`](sdk-streams/classes/TopologyError.md) and [\`OperatorError\`](sdk-streams/classes/OperatorError.md).`,
+    table(['Entry point', 'Contents'], rows),
+  ])
+}
+
+function overviewPage(problems: readonly string[]): Page {
+  const rows = entryPoints.map(({ name, summary }) => [code(name), summary])
   const blocks = [
     '# SDK reference',
-    'Each entry point of the package is available through `import` and `require`. A failed call rejects with `SluiceError`: see [error codes](errors.md). Stream processing also throws [`TopologyError`](sdk-streams/classes/TopologyError.md) and [`OperatorError`](sdk-streams/classes/OperatorError.md).',
+    `${introduction} Stream processing also throws \`TopologyError\` and \`OperatorError\`.`,
     table(['Entry point', 'Contents'], rows),
+    'Every class, function and option is described in the package’s type declarations, which your editor shows. The [site](../CONTRIBUTING.md#build-the-site) has the same descriptions, with a page for each export. To read it, run `npm run docs:site -- --serve` in a checkout.',
   ]
   return referencePage('sdk', blocks, problems)
 }

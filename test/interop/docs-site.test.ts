@@ -16,34 +16,34 @@ const directory = join(root, 'docs/.site')
 
 /** What a reader types, and the page that must be among the first three results. */
 const searches = [
-  ['dead letter', 'guides/dead-letter-queues'],
-  ['high availability', 'operations/high-availability'],
-  ['disaster recovery', 'operations/disaster-recovery'],
-  ['schema evolution', 'guides/schema-evolution'],
-  ['how do I read a header', 'guides/consuming'],
+  ['dead letter', 'build/dead-letter-queues'],
+  ['high availability', 'operate/high-availability'],
+  ['disaster recovery', 'operate/disaster-recovery'],
+  ['schema evolution', 'build/schema-evolution'],
+  ['how do I read a header', 'build/consuming'],
   ['metadata-state-lost', 'reference/log-events'],
-  ['send an email later', 'guides/scheduled-records'],
-  ['job keeps failing', 'guides/queue-retries'],
-  ['run a job every night', 'guides/repeating-jobs'],
-  ['same message processed twice', 'guides/queue-guarantees'],
-  ['do I need to install Kafka', 'guides/installation'],
-  ['use with Express', 'guides/client-configuration'],
-  ['see what is in the queue', 'guides/job-status'],
-  ['limit how many jobs run at once', 'guides/queue-limits'],
-  ['min.insync.replicas', 'operations/high-availability'],
-  ['reset consumer group offsets to earliest', 'guides/offsets'],
-  ['under replicated partitions', 'operations/troubleshooting'],
-  ['heap size KAFKA_HEAP_OPTS', 'operations/sizing'],
-  ['max.poll.interval.ms exceeded', 'guides/rebalances'],
-  ['outbox', 'recipes/outbox'],
-  ['cron', 'guides/repeating-jobs'],
+  ['send an email later', 'build/scheduled-records'],
+  ['job keeps failing', 'build/queue-retries'],
+  ['run a job every night', 'build/repeating-jobs'],
+  ['same message processed twice', 'build/queue-retries'],
+  ['do I need to install Kafka', 'start/installation'],
+  ['use with Express', 'build/client'],
+  ['see what is in the queue', 'build/job-status'],
+  ['limit how many jobs run at once', 'build/queue-limits'],
+  ['min.insync.replicas', 'operate/high-availability'],
+  ['reset consumer group offsets to earliest', 'build/offsets'],
+  ['under replicated partitions', 'operate/troubleshooting'],
+  ['heap size KAFKA_HEAP_OPTS', 'operate/sizing'],
+  ['max.poll.interval.ms exceeded', 'build/consuming'],
+  ['outbox', 'build/outbox'],
+  ['cron', 'build/repeating-jobs'],
   ['sluice topic create', 'reference/cli/topic'],
   ['StreamsBuilder', 'reference/sdk-streams/classes/StreamsBuilder'],
 ] as const
 
 const layouts = [
   '',
-  'tutorial.html',
+  'start/tutorial.html',
   'concepts/architecture.html',
   'reference/configuration.html',
   'reference/cli/topic.html',
@@ -125,14 +125,15 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasBrowser)('the documentatio
     await page.locator('.VPHero').getByRole('link', { name: 'Get started' }).click()
     await page.getByRole('heading', { level: 1, name: 'Getting started' }).waitFor()
     const sidebar = page.locator('.VPSidebar')
-    await sidebar.getByRole('heading', { name: 'Security' }).click()
+    await sidebar.getByRole('heading', { name: 'Operate' }).click()
+    await sidebar.getByRole('heading', { name: 'Secure', exact: true }).click()
     await sidebar.getByRole('link', { name: 'TLS' }).click()
     await page.getByRole('heading', { level: 1, name: 'TLS' }).waitFor()
-    expect(page.url()).toBe(`${site.url}security/tls.html`)
+    expect(page.url()).toBe(`${site.url}operate/tls.html`)
   })
 
   test('the search finds the page for each query, without a search service', async () => {
-    const page = await open('getting-started.html')
+    const page = await open('start/getting-started.html')
     await page.getByRole('button', { name: 'Search' }).click()
     const firstResults = async (): Promise<unknown> =>
       page.evaluate(

@@ -37,7 +37,7 @@ export function listWarnings(): {
 } {
   const ofSource = read('src/**/*.ts').map(([path, text]) => sourceWarnings(path, text))
   const pages = read(['README.md', 'docs/**/*.md']).filter(
-    ([path, text]) => !otherPages.test(path) && !isGenerated(path, text),
+    ([path, text]) => !otherPages.test(path) && !text.startsWith('<!-- Generated'),
   )
   const warnings = [
     ...Object.entries(catalog).flatMap(([origin, { kind, meaning }]) =>
@@ -70,10 +70,6 @@ export function warningsPage(): Page {
 function labelOf(origin: string): string {
   const [, label] = originLabels.find(([pattern]) => pattern.test(origin)) ?? []
   return label ?? `[${code(origin)}](log-events.md#${origin})`
-}
-
-function isGenerated(path: string, text: string): boolean {
-  return path.startsWith('docs/reference/sdk') || text.startsWith('<!-- Generated')
 }
 
 function read(patterns: string | readonly string[]): readonly (readonly [string, string])[] {
