@@ -88,6 +88,11 @@ export const caveats: readonly Caveat[] = [
     /onFailure can return 'skip'/,
     'A worker whose `onFailure` returns `skip` discards the job.',
   ),
+  caveat(
+    'kafka',
+    /After share\.delivery\.count\.limit/,
+    'Without a dead-letter topic, the record of a Kafka share consumer is discarded at its delivery limit.',
+  ),
   caveat('requested', /Set graceMs to/, 'Records beyond `graceMs` are late.'),
   caveat(
     'requested',
