@@ -170,7 +170,7 @@ export const storageEvents: LogEvents = {
   'producers-throttled': warn(
     'waits',
     'A new idempotent producer has to wait, because too many have written in the last five minutes. Logged at most every ten minutes.',
-    'Make the client reuse its producer. See [State that clients create](limits-memory.md#state-that-clients-create).',
+    'Make the client reuse its producer. See [State that clients create](limits.md#state-that-clients-create).',
   ),
   'producers-not-loaded': warn(
     'stops',

@@ -92,7 +92,7 @@ export const nodeEvents: LogEvents = {
   'connection-rejected': warn(
     'stops',
     'A connection was rejected, for example at the connection limit. Repeats from one address are counted instead of logged.',
-    'Read `why`. Run `sluice doctor connect` on the host in `peer`, or see the [connection limits](limits-requests.md#connections).',
+    'Read `why`. Run `sluice doctor connect` on the host in `peer`, or see the [connection limits](limits.md#connections).',
   ),
   'node-request-retrying': warn(
     'waits',
