@@ -43,6 +43,7 @@ const authorizer = [
 /** The changelog's ACLs for a Streams application and a queue. */
 const newAcls = [
   '--operation write --transactional-id shop-app- --prefixed',
+  '--operation all --topic shop-app- --prefixed',
   `--operation create --operation write --topic ${loadTopic}.shop-workers.dead`,
 ]
 
