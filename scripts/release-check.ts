@@ -24,8 +24,8 @@ const test = 'REQUIRE_ALL=1 ./scripts/test'
 /** The order that the upgrade guide recommends. */
 const recommendedOrder = 'bbbccC'
 
-/** The interoperability tests that every release runs: Kafka's clients in four languages, and its tools. */
-const kafkaClientTests = /\/(kafka-clients|kafka-tools|languages)\.test\.ts$/
+/** The interoperability tests that every release runs: Kafka's clients and tools, and the installed tutorial. */
+const requiredTests = /\/(kafka-clients|kafka-tools|languages|tutorial)\.test\.ts$/
 
 const features = globSync('src/features/*/README.md', { cwd: root }).map((path) =>
   basename(dirname(path)),
@@ -138,13 +138,13 @@ export const checks: readonly Check[] = [
 
 function interopCommands({ seed }: Sample): readonly string[] {
   const files = globSync('test/interop/**/*.test.ts', { cwd: root }).toSorted()
-  const clients = files.filter((file) => kafkaClientTests.test(file))
+  const required = files.filter((file) => requiredTests.test(file))
   const others = shuffled(
-    files.filter((file) => !clients.includes(file)),
+    files.filter((file) => !required.includes(file)),
     seed,
   )
   const shortened = 'ICEBERG_RECORDS=30000 ICEBERG_KILLS=4'
-  return [clients, ...chunks(others, 4)].map(
+  return [required, ...chunks(others, 4)].map(
     (part) => `${shortened} ${test} --stage interop ${part.join(' ')}`,
   )
 }
