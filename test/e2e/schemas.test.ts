@@ -119,6 +119,18 @@ test('schemas are added, checked and shown, and their records are produced and c
   expect((await run('schema delete orders-value --permanent --yes')).status).toBe(0)
 })
 
+test('takeover --undo says whether _schemas was reserved, which it is not beside a running mirror', async () => {
+  await using source = await startTemporaryCluster({ nodeCount: 1 })
+  await using cluster = await startTemporaryCluster({ nodeCount: 1 })
+  const run = async (line: string, { bootstrap } = cluster): Promise<string> =>
+    (await sluice([...line.split(' '), '--bootstrap', bootstrap])).stdout
+  await run('topic create orders --partitions 1', source)
+  await run(`mirror start --from ${source.bootstrap} --topics orders`)
+  expect(await run('schema takeover --undo')).toContain('_schemas was not created')
+  await run('mirror stop')
+  expect(await run('schema takeover --undo')).toContain('_schemas is an ordinary topic')
+})
+
 test('over HTTP, every broker requires authentication and ACLs on the subject’s topic', async () => {
   await using cluster = await startTemporaryCluster({
     nodeCount: 2,

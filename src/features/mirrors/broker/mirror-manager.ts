@@ -14,7 +14,7 @@ import {
 } from '../core/api/mirrors.ts'
 import { type MirrorSettings } from '../../../protocol/core/api/mirror-state.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
-import { findMirrorTopic } from '../core/controller/sync.ts'
+import { findMirrorTopic, rejectSecondRegistry } from '../core/controller/sync.ts'
 import { type MirrorsState } from '../core/health.ts'
 import { type MirrorRecord } from '../../../cluster/metadata/core/records/mirror.ts'
 import {
@@ -207,6 +207,9 @@ export class MirrorManager {
       const message = `No topic at ${settings.from} matches ${settings.topics} (the pattern must match the whole name). ${seen}`
       return reject('INVALID_CONFIG', message)
     }
+    const image = this.#deps.metadata.current()
+    const collision = rejectSecondRegistry(image, sourceMetadata, selection.except)
+    if (collision !== undefined) return collision
     // Brokers are reached at their advertised addresses, which may differ from the bootstrap address.
     const opened = await Promise.all(
       [...sourceMetadata.brokers.values()].map(async (address) =>

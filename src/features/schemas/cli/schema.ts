@@ -15,12 +15,13 @@ import {
   type SubjectVersion,
 } from '../core/api/schemas.ts'
 import { SluiceError } from '../../../client/errors.ts'
+import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type NewSchema } from '../client/schema-admin.ts'
 import { decodeText, notText } from '../../../host/system/text-file.ts'
 import { withClientWarnIfStale } from '../../../app/cli/unavailable-nodes.ts'
 import { confirm } from '../../../app/cli/confirm.ts'
 import { withClient } from '../../../app/cli/connect.ts'
-import { CommandError } from '../../../app/operations/failure.ts'
+import { CommandError, describeFailure } from '../../../app/operations/failure.ts'
 import { checkInputs } from '../../../app/cli/records/record-lines.ts'
 import { collect, Shell } from '../../../app/cli/shell.ts'
 import { parseInteger } from '../../../app/operations/integers.ts'
@@ -43,6 +44,10 @@ Examples:
   sluice schema config orders-value --compatibility FULL_TRANSITIVE
   sluice schema delete orders-value --at 2
   sluice schema takeover                         # only to replace another registry`
+
+const disabled = 'The schema registry is disabled. _schemas is an ordinary topic.'
+const notReserved = `Nothing was changed. The schema registry is off for now, but _schemas was not created, because a mirror may bring it from its source.
+If none will, keep the registry off with: sluice topic create _schemas --partitions 1 --config cleanup.policy=compact`
 
 export function addCommand(program: Command): void {
   const schema = program
@@ -117,11 +122,14 @@ function withFile(command: Command): Command {
 async function takeOver({ undo }: { readonly undo?: boolean }, command: Command): Promise<void> {
   const shell = Shell.of(command)
   if (undo === true) {
-    await withClient(shell, async ({ admin }) => admin.schemas.undoTakeOver())
-    shell.printResult(
-      { isOn: false },
-      'The schema registry is disabled. _schemas is now an ordinary topic.',
-    )
+    const isMissing = await withClient(shell, async ({ admin }) => {
+      await admin.schemas.undoTakeOver()
+      return admin.describeTopic(schemasTopic).then(
+        () => false,
+        (cause: unknown) => describeFailure(cause).code === 'UNKNOWN_TOPIC_OR_PARTITION',
+      )
+    })
+    shell.printResult({ isOn: false }, isMissing ? notReserved : disabled)
     return
   }
   const { subjectCount, schemaCount, findings } = await withClient(shell, async ({ admin }) =>

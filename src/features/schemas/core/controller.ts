@@ -42,10 +42,11 @@ function decideTakeOverSchemas(
   const reply = { isOn: !isUndone }
   if (takeoverOf(image) !== undefined)
     return decided(isUndone ? [{ type: 'config', resource, key: takeoverKey }] : [], reply)
+  if (isUndone && (image.topicIds.has(schemasTopic) || mayMirrorSchemas(image)))
+    return decided([], reply)
   const disabled = rejectIfDisabled(image)
-  if (disabled !== undefined && isUndone) return decided([], reply)
   if (disabled !== undefined && onlyIfUnused === true) return disabled
-  // An unused registry is disabled by a topic without the mark.
+  // Only a topic without the mark keeps the registry disabled: an upgrade or a deletion ends the other reasons.
   const marks: ConfigRecord[] = [{ type: 'config', resource, ...compacted }]
   if (!isUndone)
     marks.push({ type: 'config', resource, key: takeoverKey, value: String(image.offset) })
@@ -63,6 +64,11 @@ function decideTakeOverSchemas(
   const error = creation.reply(image.offset).topics[0]?.error
   if (error === undefined) return decided([...creation.records, ...marks], reply)
   return reject(error.code, `The topic ${schemasTopic} cannot be created: ${error.message}`)
+}
+
+/** A running mirror may still bring the source's `_schemas`, and needs the name for it. */
+function mayMirrorSchemas({ mirrors }: MetadataImage): boolean {
+  return [...mirrors.sources.values()].some(({ phase }) => phase === 'running')
 }
 
 /**

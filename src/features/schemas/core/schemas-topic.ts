@@ -47,7 +47,10 @@ export function rejectIfDisabled(image: MetadataImage): Rejection | undefined {
   return outdated && off(`. ${outdated.message}`)
 }
 
-/** A mirror counts before it has any topic, because it may bring `_schemas` later. */
+/**
+ * A mirror counts before it has any topic, because it may bring `_schemas` later. It stays in `sources` until its last
+ * topic is deleted, which covers promoted topics without origins.
+ */
 function hasForeignRecords({ mirrors, configs }: MetadataImage): boolean {
   if (mirrors.sources.size > 0) return true
   for (const config of configs.values()) if ((config[originsKey] ?? '') !== '') return true

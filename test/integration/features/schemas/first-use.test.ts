@@ -1,6 +1,7 @@
 /** Tests how the registry starts without an enabling step, and when it leaves `_schemas` to another registry. */
 import { expect, test } from 'vitest'
 import { type Client, serde } from '../../../../src/app/sdk/index.ts'
+import { originsKey } from '../../../../src/config/record-origins.ts'
 import { startCluster } from '../../client/start-cluster.ts'
 import { withKafkaSource } from '../mirrors/mirror-fixture.ts'
 import { recordOf, requestBroker } from './fixture.ts'
@@ -115,5 +116,63 @@ test('beside a mirror, the registry leaves _schemas to the source, which may cre
     await fixture.eventually(async () => hasTopic(fixture.client))
     await fixture.awaitState('caught-up', '_schemas')
     expect((await fixture.mirrors.describe()).problems).toEqual([])
+  })
+})
+
+test('an undo before the upgrade keeps the registry off after it', async () => {
+  await using cluster = await startCluster(1)
+  const { admin } = cluster.client()
+  await admin.updateFeatures({ 'metadata.version': 9 }, { mayLower: true })
+  await admin.schemas.undoTakeOver()
+  await admin.updateFeatures({ 'metadata.version': 10 })
+  await expect(admin.schemas.register('a', recordOf())).rejects.toMatchObject(off)
+})
+
+test('a promoted topic without origins keeps the registry off, and an undo outlasts the topic', async () => {
+  await withKafkaSource(1, async (fixture) => {
+    const { admin } = fixture.client
+    fixture.log('orders')
+    await fixture.start()
+    await fixture.awaitState('caught-up')
+    await fixture.mirrors.promote()
+    await fixture.mirrors.stop()
+    const { configs } = fixture.brokers.node(1).node?.internals().metadata.current() ?? {}
+    expect(configs?.get('topic/orders') ?? {}).not.toHaveProperty([originsKey])
+    await expect(admin.schemas.register('a', recordOf())).rejects.toThrow('mirrored or restored')
+
+    await admin.schemas.undoTakeOver()
+    await admin.deleteTopic('orders')
+    await fixture.mirrors.stop()
+    await expect(admin.schemas.register('a', recordOf())).rejects.toMatchObject(off)
+  })
+})
+
+test.each(['orders', '.*'])(
+  'a mirror of %s is rejected if both clusters have schemas, and starts after the advised steps',
+  async (topics) => {
+    await withKafkaSource(1, async (fixture) => {
+      const { admin } = fixture.client
+      await admin.schemas.register('a', recordOf())
+      fixture.log('orders')
+      fixture.log('_schemas')
+      await expect(fixture.start({ topics })).rejects.toThrow(
+        'To allow the deletion, run: sluice schema takeover --undo',
+      )
+      expect(await fixture.mirrors.list()).toEqual([])
+      await admin.schemas.undoTakeOver()
+      await admin.deleteTopic('_schemas')
+      expect((await fixture.start({ topics })).topics).toContain('orders')
+    })
+  },
+)
+
+test('a mirror starts beside local schemas if it excludes _schemas, and can then be changed', async () => {
+  await withKafkaSource(1, async (fixture) => {
+    await fixture.client.admin.schemas.register('a', recordOf())
+    fixture.log('orders')
+    fixture.log('_schemas')
+    expect(await fixture.start({ except: '_schemas' })).toMatchObject({ topics: ['orders'] })
+    expect(await fixture.start({ topics: 'orders' })).toMatchObject({ topics: ['orders'] })
+    await expect(fixture.start()).rejects.toThrow('takeover --undo')
   })
 })

@@ -1,6 +1,8 @@
 /** Starts a mirror, and keeps its topics, partition counts, configs and ACLs in sync with the source cluster. */
 import { present } from '../../../../base/assert.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import { schemasTopic } from '../../../../protocol/core/api/internal-topics.ts'
+import { type Matches } from '../names.ts'
 import {
   type ScannedTopic,
   type SyncMirrorRequest,
@@ -144,9 +146,27 @@ function isNameTaken(image: MetadataImage, name: string, sourceId: string): bool
   return image.topicIds.has(name) && findMirrorTopic(image, name)?.sourceId !== sourceId
 }
 
-function nameConflictMessage(names: readonly string[]): string {
+/**
+ * Rejects a new mirror of a source that has `_schemas`, if this cluster has one too. Both registries assign IDs from 1,
+ * so mirrored records would be decoded with the wrong schemas, even if the source's `_schemas` is not selected.
+ */
+export function rejectSecondRegistry(
+  image: MetadataImage,
+  source: { readonly clusterId: string; readonly topics: ReadonlyMap<string, unknown> },
+  isExcluded: Matches,
+): Rejection | undefined {
+  if (image.mirrors.sources.has(source.clusterId) || isExcluded(schemasTopic)) return undefined
+  if (!source.topics.has(schemasTopic) || !image.topicIds.has(schemasTopic)) return undefined
+  return reject('TOPIC_ALREADY_EXISTS', secondRegistryMessage)
+}
+
+const secondRegistryMessage = `The source and this cluster both have _schemas, so mirrored records could be decoded with the wrong schemas. If they have no schema IDs, or their consumers keep using the source's registry, add --except _schemas. If nothing needs the schemas of this cluster, delete its _schemas and mirror that of the source. To allow the deletion, run: sluice schema takeover --undo`
+
+function nameConflictMessage(all: readonly string[]): string {
+  const names = all.filter((name) => name !== schemasTopic)
+  if (names.length === 0) return secondRegistryMessage
   const what = names.length === 1 ? 'already exists' : 'already exist'
-  return `${names.join(', ')} ${what} in this cluster and cannot be mirrored. Delete the local topic, or exclude it with --except.`
+  return `${names.join(', ')} ${what} in this cluster and cannot be mirrored. Delete the local topic, or exclude it with --except.${names.length < all.length ? ` ${secondRegistryMessage}` : ''}`
 }
 
 function create(
