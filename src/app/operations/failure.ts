@@ -71,14 +71,20 @@ function statusOf(code: string, name = ''): number {
   }
 }
 
+const openers = 'there|it|this|nothing|cannot|timed out|too'
+const determiners = 'the|an?|no|not|its|another|every|only|after|invalid|unknown'
+const kinds = 'topic|group|broker|controller|job|queue|task|offset|producer|listener|cron'
+const verbs = 'is|has|was|does|already|must|cannot|needs|belongs|contains|would'
 /**
- * Formats the message as a sentence. It is capitalized unless its first word is a name (a setting, `topic-0`, an
- * address), and ends with a full stop or a command.
+ * Matches a message that starts with an ordinary word. Any other first word may be a name, which a capital would change.
+ * A word before a verb is a name too, as in "queue has no partition 3".
  */
+const ordinaryStart = new RegExp(`^(${openers}|(${determiners}|${kinds})(?! (${verbs}) )) `)
+
+/** Formats the message as a sentence. It starts with a capital or a name, and ends with a full stop or a command. */
 function sentence(cause: Error): string {
   const text = cause.message.trim()
-  const isWord = /^[a-z]+[ ,;:]/.test(text)
-  const capitalized = isWord ? text.charAt(0).toUpperCase() + text.slice(1) : text
+  const capitalized = ordinaryStart.test(text) ? text.charAt(0).toUpperCase() + text.slice(1) : text
   // A full stop after a command would be copied and pasted with it.
   return /[.!?]\)?$|\bsluice [a-z][^\n]*$/.test(capitalized) ? capitalized : `${capitalized}.`
 }
