@@ -14,9 +14,12 @@ export class ApiError extends Error {
   readonly code: string
   /** The HTTP status, or 0 if the node did not respond. */
   readonly status: number
+  /** The node may have handled the request, but its response did not arrive. */
+  readonly isResponseLost: boolean
 
-  constructor(status: number, code: string, message: string) {
+  constructor(status: number, code: string, message: string, isResponseLost = status === 0) {
     super(message)
+    this.isResponseLost = isResponseLost
     this.status = status
     this.code = code
   }
@@ -194,6 +197,7 @@ function errorOf(status: number, body: unknown): ApiError {
     status,
     error?.code ?? 'NOT_READY',
     error?.message ?? `The node returned status ${status}. It may still be starting.`,
+    status >= 500 && error?.code === undefined,
   )
 }
 

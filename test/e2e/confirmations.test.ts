@@ -129,10 +129,14 @@ const onTable = async (name: string) => {
 const onDeadLetters = async (name: string) => {
   const { addDead } = await failingQueue(name)
   await addDead()
+  await addDead()
   return {
     name: `${name}.dead`,
     input: { all: true },
-    change: addDead,
+    change: async () => {
+      const { records } = await admin.deadLetters.list(`${name}.dead`)
+      await admin.deadLetters.delete(`${name}.dead`, { ids: [records[0].id] })
+    },
     isApplied: async () => (await admin.deadLetters.list(`${name}.dead`)).count === 0,
   }
 }
@@ -424,26 +428,24 @@ test.each(changeNames)(
   async (endpoint) => {
     const own = `case-${changeNames.indexOf(endpoint)}`
     const { name = own, input, change, invalid, isApplied } = await scenarios[endpoint](own)
-    const request = { name, input: input as never }
     const previewOn = async (node: WebApi) => {
       await waitForMetadata(client)
-      const { previewId = '' } = await node.call(endpoint, { ...request, dryRun: true })
-      return { previewId }
+      const dryRun = { name, input: input as never, dryRun: true } as const
+      const { previewId = '', snapshot } = await node.call(endpoint, dryRun)
+      return { name, input: { ...input, snapshot } as never, confirms: { previewId } }
     }
     const outdated = await previewOn(api)
     await change()
     await waitForMetadata(client)
-    await expect(api.call(endpoint, { ...request, confirms: outdated })).rejects.toThrow(
-      invalid?.[0] ?? '409 TARGET_CHANGED',
-    )
+    await expect(api.call(endpoint, outdated)).rejects.toThrow(invalid?.[0] ?? '409 TARGET_CHANGED')
     await invalid?.[1]()
-    const confirms = await previewOn(otherApi)
+    const request = await previewOn(otherApi)
     if (invalid === undefined) expect(await isApplied?.()).not.toBe(true)
 
-    const done = await api.call(endpoint, { ...request, confirms })
+    const done = await api.call(endpoint, request)
     expect(done.isDone).toBe(true)
-    expect(await api.call(endpoint, { ...request, confirms })).toEqual(done)
-    const repeated = { ...request, confirms: { ...confirms, repeat: true } } as const
+    expect(await api.call(endpoint, request)).toEqual(done)
+    const repeated = { ...request, confirms: { ...request.confirms, repeat: true } } as const
     expect(await api.call(endpoint, repeated)).toEqual(done)
     await expect(otherApi.call(endpoint, repeated)).rejects.toThrow('409 UNKNOWN_OUTCOME')
     await waitForMetadata(client)
@@ -464,9 +466,50 @@ test('a previewId belongs to one request', async () => {
   await expect(
     api.call('DELETE /topics/{topic}', { name: 'once', confirms: { previewId: 'x' } }),
   ).rejects.toThrow('400')
+  await expect(produce('b', { confirms })).rejects.toThrow(/^400 .* dry run of another request/)
   await Promise.all([produce('a', { confirms }), produce('a', { confirms })])
   await expect(produce('b', { confirms })).rejects.toThrow('already used for another request')
   expect(await endsOf('once')).toEqual([1])
+})
+
+test('a previewId confirms only the previewed input, with its keys in any order', async () => {
+  const [one, other] = [aclOn('input-a'), aclOn('input-b')]
+  await admin.acls.add([one, other])
+  await waitForMetadata(client)
+  const { previewId = '' } = await api.call('POST /acls/remove', { input: one, dryRun: true })
+  const remove = async (input: typeof one) =>
+    api.call('POST /acls/remove', { input, confirms: { previewId } })
+  await expect(remove(other)).rejects.toThrow(/^400 .* dry run of another request/)
+  const { host, ...rest } = one
+  expect(await remove({ host, ...rest })).toMatchObject({ isDone: true })
+  expect(await admin.acls.list({ name: other.name })).toHaveLength(1)
+})
+
+test('a previewId needs the snapshot of its dry run, and then allows for new records', async () => {
+  const name = 'busy'
+  await onGroup(name)
+  await waitForMetadata(client)
+  const [endpoint, input] = ['POST /groups/{group}/reset', { to: 'latest' }] as const
+  const { previewId = '', snapshot = '' } = await api.call(endpoint, { name, input, dryRun: true })
+  await write(name, 1)
+  const request = { name, confirms: { previewId } }
+  await expect(api.call(endpoint, { ...request, input })).rejects.toThrow(/^400 .* a snapshot/)
+  await api.call(endpoint, { ...request, input: { ...input, snapshot } })
+  expect((await admin.groups.describe(name)).partitions).toMatchObject([{ committed: 3 }])
+})
+
+test('a repeat returns the error of the earlier request with status 409', async () => {
+  const name = 'gone'
+  await createTopic(name)
+  const { previewId = '' } = await api.call('DELETE /topics/{topic}', { name, dryRun: true })
+  await admin.deleteTopic(name)
+  await waitForMetadata(client)
+  await expect(
+    api.call('DELETE /topics/{topic}', { name, confirms: { previewId } }),
+  ).rejects.toThrow('404 UNKNOWN_TOPIC_OR_PARTITION')
+  await expect(
+    api.call('DELETE /topics/{topic}', { name, confirms: { previewId, repeat: true } }),
+  ).rejects.toThrow('409 UNKNOWN_TOPIC_OR_PARTITION')
 })
 
 test('the coordinator aborts only the expected transaction', async () => {

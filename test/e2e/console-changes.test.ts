@@ -165,4 +165,35 @@ describe.runIf(hasBrowser)('with TLS and a login', () => {
       { offset: 1 },
     ])
   })
+
+  test('after a proxy error, the fields stay locked until a repeat returns the outcome', async () => {
+    await client.admin.createTopic('proxied', { partitions: 1 })
+    await waitForTopic(client, 'proxied')
+    await open('topics/proxied', 'Produce')
+    const value = dialog.getByLabel('Value', { exact: true })
+    await value.fill('once')
+    const errorOf = (code: string) => ({ error: { code, message: `Rejected: ${code}.` } })
+    for (const [response, shown] of [
+      [{ status: 503, body: 'upstream reset' }, 'may have been applied'],
+      [{ status: 503, json: errorOf('NOT_READY') }, 'Rejected: NOT_READY'],
+      [{ status: 429, json: errorOf('THROTTLED') }, 'Rejected: THROTTLED'],
+    ] as const) {
+      await page.route(
+        /previewId/,
+        async (route) => {
+          if ('body' in response) await route.fetch()
+          await route.fulfill(response)
+        },
+        { times: 1 },
+      )
+      await submit()
+      await dialog.getByText(shown).waitFor()
+      expect(await value.isDisabled()).toBe(true)
+    }
+    await save()
+    await page.getByText('Produce: done, at offset 0').waitFor()
+    expect(await client.admin.listOffsets('proxied', { type: 'latest' })).toMatchObject([
+      { offset: 1 },
+    ])
+  })
 })

@@ -46,11 +46,13 @@ interface Preview {
   readonly error?: string
 }
 
+type Confirmation = ApiRequest<ChangeName> & { readonly previewId: string }
+
 /** A confirmation that failed. */
 interface Failure {
   readonly message: string
-  /** Set if the response was lost. The preview then stays, and the next press requests the outcome. */
-  readonly lostPreviewId?: string
+  /** Set from a lost response until the node reports its outcome. The fields are locked, and a press repeats it. */
+  readonly lost?: Confirmation
 }
 
 const lostResponse =
@@ -149,6 +151,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
             key={name}
             field={field}
             value={values.value[name] ?? ''}
+            isLocked={isBusy || failure?.lost !== undefined}
             set={(text) => (values.value = { ...values.value, [name]: text })}
           />
         ))}
@@ -197,10 +200,12 @@ function useConfirmation(
   const confirm = ({ previewId = '', snapshot }: ChangeView, close: () => void): void => {
     const sent = values.value
     const request = requestOf(change, sent)
-    const confirms = { previewId, repeat: failure.value?.lostPreviewId === previewId }
+    const { lost } = failure.value ?? {}
     const limited = snapshot !== undefined && { input: { ...request.input, snapshot } }
+    const confirmation = lost ?? { ...request, ...limited, previewId }
+    const confirms = { previewId: confirmation.previewId, repeat: lost !== undefined }
     isBusy.value = true
-    callApi(change.endpoint, { ...request, ...limited, confirms }).then(
+    callApi(change.endpoint, { ...confirmation, confirms }).then(
       ({ records: [first] = [] }) => {
         done.value = `${escapeControls(change.title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
         close()
@@ -208,14 +213,17 @@ function useConfirmation(
         changeCount.value += 1
       },
       (cause: unknown) => {
-        const { status, message } = apiErrorOf(cause)
+        const { status, message, isResponseLost } = apiErrorOf(cause)
         isBusy.value = false
-        failure.value =
-          status === 0
-            ? { message: lostResponse, lostPreviewId: previewId }
-            : { message: withLabels(message, change.fields ?? {}) }
+        // The node reports a failed or unknown outcome with 409. Any other error is about the repeat itself.
+        if (isResponseLost || (lost !== undefined && status !== 409)) {
+          const text = isResponseLost ? lostResponse : `${lostResponse} ${message}`
+          failure.value = { message: text, lost: confirmation }
+          return
+        }
+        failure.value = { message: withLabels(message, change.fields ?? {}) }
         // A preview can be confirmed once, so request another.
-        if (status !== 0) values.value = { ...values.value }
+        values.value = { ...values.value }
       },
     )
   }
@@ -314,10 +322,12 @@ export function Input(props: {
   readonly field: Field
   readonly value: string
   readonly set: (text: string) => void
+  readonly isLocked?: boolean
 }): VNode {
   const { label, hint, is, options, names } = props.field
   const bound = {
     value: props.value,
+    disabled: props.isLocked === true,
     onInput: ({ currentTarget }: { readonly currentTarget: { readonly value: string } }) => {
       props.set(currentTarget.value)
     },

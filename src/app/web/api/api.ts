@@ -118,7 +118,9 @@ async function handle(
   if (kind === 'change') {
     const plan = async (own: ClusterAccess): Promise<PlannedChange> =>
       (await handler({ ...call, access: own } as never)) as PlannedChange
-    return { json: await handleChange(access, { subject: [endpoint, name], request, plan }, query) }
+    const input = isParsed ? requested : undefined
+    const subject = [endpoint, name] as const
+    return { json: await handleChange(access, { subject, input, request, plan }, query) }
   }
   const result = await handler(call as never)
   if (access.statusAgeMs !== undefined)

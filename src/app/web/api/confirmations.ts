@@ -1,7 +1,7 @@
 /**
- * Ties a change to its dry run. The dry run returns a `previewId` with a digest of the plan's target. A request with that
- * ID is planned again, and runs only if the target is the same. The ID holds all that this check needs, so any node can
- * make it. A node also remembers the outcomes of recent IDs, so that a request whose response was lost can be repeated.
+ * Ties a change to its dry run. The dry run returns a `previewId` with digests of its input and of the plan's target. A
+ * request with that ID is planned again, and runs only if both are the same. The ID holds all that this check needs, so
+ * any node can make it. A node also remembers the outcomes of recent IDs, so that a request whose response was lost can be repeated.
  */
 import { hash, randomBytes } from 'node:crypto'
 import { firstOfBusiest } from '../../../base/fair-share.ts'
@@ -9,7 +9,7 @@ import { SluiceError } from '../../../client/errors.ts'
 import { type ChangeQuery } from '../../../protocol/http/core/endpoint.ts'
 import { type ChangeView } from '../../../protocol/http/core/views.ts'
 import { HttpError, type WebRequest } from '../../../protocol/http/routes.ts'
-import { describeFailure } from '../../operations/failure.ts'
+import { CommandError, describeFailure } from '../../operations/failure.ts'
 import { ClusterAccess, type WebContext } from '../cluster-access.ts'
 import { StatusPoller } from '../status/status-poller.ts'
 import { type PlannedChange } from './handlers.ts'
@@ -17,6 +17,8 @@ import { type PlannedChange } from './handlers.ts'
 interface ChangeCall {
   /** The endpoint and its path parameter. */
   readonly subject: readonly [endpoint: string, name: string]
+  /** The validated body. Undefined if the handler parses it. */
+  readonly input: Readonly<Record<string, unknown>> | undefined
   readonly request: WebRequest
   readonly plan: (access: ClusterAccess) => Promise<PlannedChange>
 }
@@ -41,7 +43,7 @@ export async function handleChange(
   { dryRun = false, previewId, repeat = false }: ChangeQuery,
 ): Promise<ChangeView> {
   if (previewId !== undefined) {
-    if (dryRun || !/^[\w-]{16}\.[\w-]{22}$/.test(previewId))
+    if (dryRun || !/^[\w-]{16}(\.[\w-]{22}){2}$/.test(previewId))
       throw invalid('Take previewId from the response to a dry run, and send it without dryRun.')
     return access.shared.service(Confirmations).confirm(call, previewId, repeat)
   }
@@ -50,7 +52,9 @@ export async function handleChange(
   if (!dryRun) return apply(access.shared, planned)
   const { run: _, target, ...preview } = planned
   const nonce = randomBytes(12).toString('base64url')
-  return { isDone: false, ...preview, previewId: previewIdOf(nonce, call, target) }
+  const hasSnapshot = (preview.snapshot ?? call.input?.['snapshot']) !== undefined
+  const parts = [nonce, inputDigestOf(nonce, call, hasSnapshot), digestOf([nonce, target])]
+  return { isDone: false, ...preview, previewId: parts.join('.') }
 }
 
 class Confirmations {
@@ -70,7 +74,8 @@ class Confirmations {
     const key = `${previewId} ${principal}`
     const requestDigest = digestOf([call.subject, hash('sha256', body)])
     const known = this.#recent.get(key)
-    if (known?.requestDigest === requestDigest) return known.outcome
+    if (known?.requestDigest === requestDigest)
+      return isRepeat ? known.outcome.catch(throwAsFinal) : known.outcome
     if (known !== undefined)
       throw invalid('This previewId was already used for another request. Repeat the dry run.')
     if (isRepeat) {
@@ -78,6 +83,7 @@ class Confirmations {
         'This node has no record of the earlier request: it did not arrive here, or the node has restarted. Check whether the change was applied before you make it again.'
       throw new HttpError(409, 'UNKNOWN_OUTCOME', message)
     }
+    requirePreviewedInput(call, previewId)
     const outcome = this.#applyIfUnchanged(call, previewId)
     const confirmation = { principal, requestDigest, outcome, length: 0 }
     this.#recent.set(key, confirmation)
@@ -104,8 +110,8 @@ class Confirmations {
       const planned = await call.plan(
         new ClusterAccess(this.#shared, { caller: call.request.caller, signal }),
       )
-      const [nonce = ''] = previewId.split('.')
-      if (previewIdOf(nonce, call, planned.target) !== previewId) throw targetChanged()
+      const [nonce, , targetDigest] = previewId.split('.')
+      if (digestOf([nonce, planned.target]) !== targetDigest) throw targetChanged()
       return await apply(this.#shared, planned).catch(explainUnknownOutcome)
     } finally {
       finished.abort()
@@ -142,9 +148,43 @@ function explainUnknownOutcome(cause: unknown): never {
   throw new SluiceError(cause.code, message, { outcome: 'unknown', isRetriable: false, cause })
 }
 
-/** The body is no part of it, because the ID appears in URLs and the body may be a password. */
-function previewIdOf(nonce: string, { subject }: ChangeCall, target: unknown): string {
-  return `${nonce}.${digestOf([nonce, subject, target])}`
+/**
+ * Reports the failure of an earlier request with status 409. With its own status, such as 503, the client could not tell
+ * it from a failure of the repeated request, after which the outcome is still open.
+ */
+function throwAsFinal(cause: unknown): never {
+  const isRejection =
+    cause instanceof HttpError ||
+    cause instanceof CommandError ||
+    (cause instanceof SluiceError && cause.outcome !== 'unknown')
+  const { code, message } = describeFailure(cause)
+  if (isRejection) throw new HttpError(409, code === 'USAGE' ? 'INVALID_ARGUMENT' : code, message)
+  const unknown = 'The earlier request failed. Check whether the change was applied.'
+  throw new HttpError(409, 'UNKNOWN_OUTCOME', cause instanceof SluiceError ? message : unknown)
+}
+
+function requirePreviewedInput(call: ChangeCall, previewId: string): void {
+  const [nonce = '', previewed] = previewId.split('.')
+  if (inputDigestOf(nonce, call, call.input?.['snapshot'] !== undefined) === previewed) return
+  throw invalid(
+    inputDigestOf(nonce, call, true) === previewed
+      ? 'The dry run returned a snapshot. Add it to the body of the request with this previewId.'
+      : 'This previewId is from a dry run of another request. Send the same path and body, or repeat the dry run.',
+  )
+}
+
+/** Omits a password, because the ID appears in URLs, and the value of a snapshot, which the target covers. */
+function inputDigestOf(nonce: string, call: ChangeCall, hasSnapshot: boolean): string {
+  const { password: _, snapshot: __, ...fields } = call.input ?? {}
+  const input = call.input === undefined ? hash('sha256', call.request.body) : sortKeys(fields)
+  return digestOf([nonce, call.subject, input, hasSnapshot])
+}
+
+function sortKeys(json: unknown): unknown {
+  if (typeof json !== 'object' || json === null) return json
+  if (Array.isArray(json)) return json.map(sortKeys)
+  const entries = Object.entries(json).toSorted(([one], [other]) => (one < other ? -1 : 1))
+  return Object.fromEntries(entries.map(([key, value]) => [key, sortKeys(value)]))
 }
 
 function digestOf(value: unknown): string {
