@@ -71,7 +71,7 @@ function statusOf(code: string, name = ''): number {
   }
 }
 
-const openers = 'there|it|this|nothing|cannot|timed out|too'
+const openers = 'there|it|this|nothing|cannot|timed out|too|see|specify'
 const determiners = 'the|an?|no|not|its|another|every|only|after|invalid|unknown'
 const kinds = 'topic|group|broker|controller|job|queue|task|offset|producer|listener|cron'
 const verbs = 'is|has|was|does|already|must|cannot|needs|belongs|contains|would'
