@@ -36,6 +36,9 @@ describe.runIf(hasBrowser)('on three nodes', () => {
     const address = running.status.nodes[0]?.http ?? ''
     ;[api, base] = [new WebApi(address), `http://${address}/`]
     client = new Client({ bootstrap: running.bootstrap, clientId: 'shop', logger })
+    const config = { 'sluice.deletion.protection': 'true', 'retention.ms': '216000000' }
+    await createTopic('orders', { partitions: 2, config })
+    await createTopic('deadlines', { partitions: 1 })
     page = await browser.newPage()
     page.setDefaultTimeout(polling.timeout)
     page.on('pageerror', (error) => scriptErrors.push(error.message))
@@ -72,7 +75,6 @@ describe.runIf(hasBrowser)('on three nodes', () => {
   const button = (name: string): Locator => page.getByRole('button', { name, exact: true })
 
   test('dead jobs are found by key, paged through and retried together, and then count as none', async () => {
-    await client.admin.createTopic('deadlines', { partitions: 1 })
     const hooks = await client.jobs<string>('hooks', {
       orderBy: String,
       priorities: { high: 2, normal: 1 },
@@ -99,6 +101,7 @@ describe.runIf(hasBrowser)('on three nodes', () => {
       for (const id of titles) ids.add(id)
     }
     expect([ids.size, await page.getByRole('link', { name: 'Next' }).count()]).toEqual([130, 0])
+    await page.getByRole('heading', { name: 'hooks' }).scrollIntoViewIfNeeded()
     await expectSound('dead jobs')
 
     const find = page.getByLabel('Job ID or key')
@@ -139,8 +142,6 @@ describe.runIf(hasBrowser)('on three nodes', () => {
   })
 
   test('a list of records follows its fields, an empty one fills, and Search searches again', async () => {
-    const config = { 'sluice.deletion.protection': 'true', 'retention.ms': '216000000' }
-    await createTopic('orders', { partitions: 2, config })
     await openPage(page, '#/topics/orders')
     await page.getByText('No records yet').waitFor()
     expect(await page.locator('.facts').innerText()).toMatch(/protected.*retention 60 h/s)
@@ -286,6 +287,9 @@ describe.runIf(hasBrowser)('on three nodes', () => {
       await outage.getByText('Broker 3 is down. Broker 2 is not responding.').waitFor()
       await row(/Broker 2 not responding/).waitFor()
       await expectSound('lost quorum')
+      await expect
+        .poll(async () => (await api.call('GET /topics/{topic}', { name: 'ledger' })).rate, polling)
+        .toBeNull()
 
       // The new leader of the quorum has never heard from node 3.
       await running.cluster.resume(2)

@@ -30,6 +30,9 @@ const requestTimeoutMs = 10_000
 /** A placeholder for this node in a bootstrap list. It is never resolved. */
 const ownHost = 'own-node.invalid'
 
+/** The client ID under which other brokers count the status poll and the requests that this node forwards. */
+export const forwardingClientId = 'http-forwarding'
+
 interface WebService {
   readonly close: () => Promise<void>
 }
@@ -70,7 +73,10 @@ export class WebContext {
     const connect: Transport['connect'] = (options) => {
       const key = addressText(options)
       const channel = this.#channels.getOrInsertComputed(key, () =>
-        ports.transport.connect(options),
+        ports.transport.connect({
+          ...options,
+          hello: { ...options.hello, clientId: forwardingClientId },
+        }),
       )
       const { submit, peer } = channel
       return new Channel({ submit, peer, close: async () => Promise.resolve() })

@@ -13,8 +13,12 @@ const measures: Readonly<Record<ClientMeasure, Column<ClientRow>>> = {
   requests: { head: 'Requests', cell: (row) => rate(row.requestsPerSecond) },
   bytes: {
     head: 'Bytes',
-    cell: (row) =>
-      `${size(Math.round(row.bytesInPerSecond))}/s in, ${size(Math.round(row.bytesOutPerSecond))}/s out`,
+    cell: (row) => (
+      <>
+        <div>{size(Math.round(row.bytesInPerSecond))}/s in</div>
+        <div>{size(Math.round(row.bytesOutPerSecond))}/s out</div>
+      </>
+    ),
   },
   connections: { head: 'Connections', cell: (row) => count(row.connectionCount) },
   'producer-ids': { head: 'Producer IDs', cell: (row) => rate(row.producerIdsPerSecond) },

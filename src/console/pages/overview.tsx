@@ -122,8 +122,10 @@ function KeyFigures(props: {
         {
           label: 'Groups',
           href: link(['groups']),
-          value: `${areGroupsComplete() ? '' : '≥ '}${count(groups?.length)}`,
-          detail: active && `${count(active.length)} active`,
+          value: count(groups?.length),
+          detail: areGroupsComplete()
+            ? active && `${count(active.length)} active`
+            : 'some may be missing',
         },
         {
           label: 'Active lag',

@@ -19,7 +19,7 @@ import { parseInteger } from '../../operations/integers.ts'
 import { logDirDetailOf } from '../../../client/admin/admin-types.ts'
 import { corruptRangeCount } from '../../operations/node-status.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
-import { pollCaller } from '../status/status-poller.ts'
+import { forwardingClientId } from '../cluster-access.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { clusterOf, type VisibleTopic } from '../visible-topics.ts'
 import { type Handlers } from './handlers.ts'
@@ -32,7 +32,7 @@ export const operatorHandlers = {
     await requirePermission(access, 'describe', 'cluster')
     const gathered = await gatherClients(access.client(), brokerTimeoutMs)
     const isOmitted = (load: ClientLoad): boolean =>
-      omitsOwn && [caller, pollCaller].some((own) => isLoadOf(own, load))
+      omitsOwn && (load.clientId === forwardingClientId || isLoadOf(caller, load))
     const view = clientsViewOf(gathered, { by, sort, limit: 200, isOmitted })
     if (!access.canDescribe('cluster', clusterName, 'describe-configs')) return view
     const image = access.shared.started.node.internals().metadata.current()

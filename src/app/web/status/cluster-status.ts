@@ -19,7 +19,7 @@ export interface PolledPartition {
 export interface PolledTopic {
   readonly name: string
   readonly partitions: readonly PolledPartition[]
-  /** Records per second since the previous poll. Undefined in the first poll. */
+  /** Records per second since the previous poll. Undefined in the first poll, and while a leader does not respond. */
   readonly rate: number | undefined
 }
 

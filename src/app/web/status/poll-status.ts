@@ -161,11 +161,13 @@ async function pollTopics(
   let index = -1
   const polled = topics.map(({ id, name, partitions: all }) => {
     const earlier = previous?.topics.get(id)?.partitions
+    const unanswered: number[] = []
     const partitions = all.map(({ partition, leader }): PolledPartition => {
       index += 1
       const [start, stable, end] = [starts, stables, ends].map((each) => known(each[index]))
       const was = earlier?.[partition]
       const isFailingOver = leader !== undefined && (end === undefined || start === undefined)
+      if (isFailingOver && was !== undefined) unanswered.push(partition)
       return isFailingOver && was?.end !== undefined && atMs - was.seenAtMs < failoverMsMax
         ? { ...was, bytes: undefined }
         : { start, stable, end, seenAtMs: atMs, bytes: undefined }
@@ -175,7 +177,10 @@ async function pollTopics(
       const was = earlier?.[at] === undefined ? start : earlier[at].end
       return sum + Math.max(0, end - (was ?? end))
     }, 0)
-    const rate = previous && (written * 1000) / Math.max(1, atMs - previous.atMs)
+    const rate =
+      previous === undefined || unanswered.length > 0
+        ? undefined
+        : (written * 1000) / Math.max(1, atMs - previous.atMs)
     return [id, { name, partitions, rate }] as const
   })
   return new Map(polled)

@@ -30,12 +30,6 @@ const jitterMsMax = 20_000
 /** A result older than this is never returned. */
 const staleMs = 2 * pollIntervalMsMin
 
-export const pollCaller = {
-  principal: localNodePrincipal,
-  clientId: 'console',
-  peer: 'this node:0',
-}
-
 /**
  * The name of a history series. Plain `rate` and `lag` are cluster-wide. A group has one series per topic, so that a
  * caller can be shown the sum over only the topics that it may describe.
@@ -191,9 +185,10 @@ export class StatusPoller {
 
   async #pollOnce(): Promise<ClusterStatus> {
     const done = new AbortController()
+    const caller = { principal: localNodePrincipal, clientId: 'console', peer: 'this node:0' }
     // A node that is stopping does not wait for unresponsive brokers.
     const signal = AbortSignal.any([done.signal, this.#lifecycle.signal])
-    const access = new ClusterAccess(this.#shared, { caller: pollCaller, signal })
+    const access = new ClusterAccess(this.#shared, { caller, signal })
     const before = this.#last
     try {
       const { brokers } = this.#image()
@@ -211,7 +206,7 @@ export class StatusPoller {
 
 /**
  * The history values of a poll, in priority order: cluster, topics, groups. Later series are dropped if the history is
- * full. An unknown lag is NaN, and so is every sum that includes it.
+ * full. An unknown value is NaN, and so is every sum that includes it.
  */
 function valuesOf({
   topics,
@@ -226,7 +221,7 @@ function valuesOf({
   const add = (name: string, value = 0): void => {
     values.set(name, (values.get(name) ?? 0) + value)
   }
-  for (const { name: topic, rate } of topics.values()) {
+  for (const { name: topic, rate = NaN } of topics.values()) {
     add(seriesName('rate', { topic }), rate)
     if (!isInternalTopic(topic)) add('rate', rate)
   }

@@ -2,6 +2,8 @@
 import { type Handlers } from '../../../app/web/api/handlers.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
 import { VisibleStatus } from '../../../app/web/status/visible-status.ts'
+import { offsetsAt } from '../../../app/web/partition-offsets.ts'
+import { partitionLeadersOf, type VisibleTopic } from '../../../app/web/visible-topics.ts'
 import { missingPermissions } from '../../../client/cluster/permissions.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import {
@@ -36,9 +38,10 @@ export const deadLetterTopicHandlers = {
         ? isCertain(name) || (roleOf(name) === undefined && customaryName.test(name))
         : isOfQueue(name, queue, group),
     )
+    const lengths = await lengthsOf(access, candidates)
     const signal = AbortSignal.timeout(countTimeoutMs)
-    const rows = await mapBounded(concurrencyMax, candidates, async (topic) => {
-      const { name, recordCount } = status.topicRow(topic)
+    const rows = await mapBounded(concurrencyMax, candidates, async ({ id, name }) => {
+      const recordCount = lengths.get(id) ?? null
       const read = [name, settledTopic(name)].filter((each) => names.has(each))
       const isCountable = recordCount !== null && recordCount <= countedLengthMax
       const count =
@@ -50,6 +53,23 @@ export const deadLetterTopicHandlers = {
       .toSorted((one, other) => (one.topic < other.topic ? -1 : 1))
   },
 } satisfies Partial<Handlers>
+
+/** The number of offsets in each topic, or null if a leader does not respond. The status poll may lack new records. */
+async function lengthsOf(
+  access: ClusterAccess,
+  topics: readonly VisibleTopic[],
+): Promise<ReadonlyMap<string, number | null>> {
+  const partitions = topics.flatMap(partitionLeadersOf)
+  const starts = await offsetsAt(access, partitions, { type: 'earliest' })
+  const ends = await offsetsAt(access, partitions, { type: 'latest' })
+  const lengths = new Map<string, number | null>()
+  for (const [at, { topicId }] of partitions.entries()) {
+    const [start, end, sum = 0] = [starts[at], ends[at], lengths.get(topicId)]
+    const isKnown = sum !== null && start?.ok === true && end?.ok === true
+    lengths.set(topicId, isKnown ? sum + end.value - start.value : null)
+  }
+  return lengths
+}
 
 /** `topics` are a dead-letter topic and its `.settled` topic, if it has one. Undefined if they cannot be read in time. */
 async function countOf(

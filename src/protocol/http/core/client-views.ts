@@ -33,7 +33,7 @@ export const clientsEndpointInput = object(
     by: enumOf(clientGroupings),
     sort: enumOf(clientMeasures),
     omitsOwn: described(
-      "Omits the brokers' status polls, and HTTP requests from the caller's user and address. Default: false.",
+      "Omits HTTP requests from the caller's user and address, and what HTTP ports send to other brokers. Default: false.",
       flag,
     ),
   },
