@@ -2,7 +2,7 @@
  * A confirmation applies to what its preview showed, and every route works through a node that leads nothing. The
  * compiler checks the table of changes against the endpoints, and the reads come from that list.
  */
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { Client, RetryAfterError } from '../../src/app/sdk/index.ts'
 import { type Endpoint } from '../../src/protocol/http/core/endpoint.ts'
 import {
@@ -16,6 +16,7 @@ import {
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
+import { startLateApplication } from '../processes/late-application.ts'
 import { waitForMetadata, waitForTopic } from '../processes/wait-for-metadata.ts'
 import { WebApi } from '../processes/web-api.ts'
 
@@ -224,6 +225,18 @@ const scenarios: {
       input: { records: [{ value: 'x' }] },
       change: async () => recreate(name),
       isApplied: async () => (await endsOf(name))[0] === 1,
+    }
+  },
+  'POST /streams/{application}/replay': async (name) => {
+    let app = await startLateApplication(client, name)
+    onTestFinished(async () => app.close())
+    return {
+      change: async () => app.close(),
+      invalid: [
+        '404 GROUP_ID_NOT_FOUND',
+        async () => (app = await startLateApplication(client, name)),
+      ],
+      isApplied: async () => (await app.store('paths').get('ann', 0)) === 'abc',
     }
   },
   'POST /tables/{table}/flush': onTable,

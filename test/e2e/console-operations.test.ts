@@ -11,6 +11,7 @@ import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { Client } from '../../src/app/sdk/index.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
+import { startLateApplication } from '../processes/late-application.ts'
 import { auditLooks, auditStaleness, openPage } from '../processes/page-audit.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { waitForMetadata, waitForTopic } from '../processes/wait-for-metadata.ts'
@@ -227,6 +228,60 @@ describe.runIf(hasBrowser)('on three nodes', () => {
       expect(await page.locator('.trouble').count()).toBe(0)
     },
   )
+
+  test(
+    'a client is limited from its row, and the console is not among the clients',
+    release,
+    async () => {
+      await client.producer().send('orders', { value: 'load' })
+      await openPage(page, '#/clients')
+      await button('Client ID').click()
+      await page.reload()
+      await row(/^shop/).waitFor()
+      expect(await button('Client ID').getAttribute('aria-pressed')).toBe('true')
+      expect(await row(/^http/).count()).toBe(0)
+      await row(/^shop/).getByRole('button', { name: 'Limit' }).click()
+      await page.getByLabel('Value (per broker)').fill('10 MiB')
+      await page.getByText('sluice quota set client shop producer_byte_rate=10485760').waitFor()
+      await page.keyboard.press('Enter')
+      await row(/^shop producer byte rate 10 MiB\/s/).waitFor()
+      await expectSound('limited client')
+      await button('Own requests').click()
+      await row(/^http /).waitFor()
+    },
+  )
+
+  test('Reset offsets is enabled once the consumers have stopped', release, async () => {
+    await using consumer = client.consumer({ group: 'billing', from: 'earliest' })
+    const stop = new AbortController()
+    const consuming = consumer.run('orders', () => undefined, { signal: stop.signal })
+    const committed = async () =>
+      (await client.admin.groups.describe('billing').catch(() => undefined))?.partitions[0]
+        ?.committed
+    await expect.poll(committed, polling).toBeGreaterThan(0)
+    await openPage(page, '#/groups/billing')
+    await button('Reset offsets').click()
+    const dialog = page.getByRole('dialog')
+    await dialog.getByRole('alert').waitFor()
+    stop.abort()
+    await consuming
+    await consumer.close()
+    await dialog.locator('[type=submit]').click()
+    await dialog.waitFor({ state: 'detached' })
+    expect(await committed()).toBe(0)
+  })
+
+  test('late records are replayed from the page of their application', release, async () => {
+    await using app = await startLateApplication(client, 'paths')
+    await openPage(page, '#/streams')
+    await button('Replay late records').waitFor()
+    await expectSound('late records')
+    await confirm(button('Replay late records'), 'sluice streams replay paths')
+    await page.getByText('Replayed 1 record.').waitFor()
+    expect(await app.store('paths').get('ann', 0)).toBe('abc')
+    await page.getByRole('link', { name: 'View the dropped records' }).click()
+    await row(/late.*b$/).waitFor()
+  })
 
   test('a schedule that has ended offers no Pause', release, async () => {
     await client.admin.schedules.upsert('deadlines', 'once', {

@@ -122,6 +122,7 @@ const changes: Readonly<Record<ChangeName, readonly [name: string, input?: objec
   'POST /topics/{topic}/elect': ['jobs'],
   'PATCH /topics/{topic}/config': ['jobs', { 'retention.ms': '5000' }],
   'POST /topics/{topic}/records': ['jobs', { records: [{ value: 'x' }] }],
+  'POST /streams/{application}/replay': ['app'],
   'POST /tables/{table}/flush': ['tabled'],
   'POST /tables/{table}/resume': ['tabled'],
   'POST /tables/{table}/rebuild': ['tabled'],
@@ -317,7 +318,10 @@ test('a dry run that succeeds moves no log', { tags: 'release' }, async () => {
   await using open = client.producer({ transactionalId: 'open', transactionTimeoutMs: 600_000 })
   await open.transaction(async (transaction) => {
     await transaction.send('gone', { value: 'x' })
-    expect(await expectNoChange()).toEqual({})
+    // A running application would move logs itself.
+    expect(await expectNoChange()).toEqual({
+      'POST /streams/{application}/replay': expect.stringContaining('is not running') as unknown,
+    })
   })
   await expect(
     admin.schedules.upsert(

@@ -33,6 +33,8 @@ export interface Change<E extends ChangeName = ChangeName, N extends string = st
    */
   readonly request: (values: Values<N>, isEdited: (name: N) => boolean) => ApiRequest<E>
   readonly isDangerous?: true
+  /** The summary of the response says what happened, and is shown afterwards. */
+  readonly showsResult?: true
   /** Text that the user must type to confirm the change. */
   readonly confirmText?: string
   /** The link to open after the change. */
@@ -103,7 +105,7 @@ export function EditButton<E extends ChangeName, N extends string>(props: {
 /** Renders the open dialog, if any, and a toast for the last change. */
 export function Changes(): VNode {
   useEffect(() => {
-    const timer = setTimeout(() => (done.value = ''), 6000)
+    const timer = setTimeout(() => (done.value = ''), Math.max(6000, 80 * done.value.length))
     return () => {
       clearTimeout(timer)
     }
@@ -206,8 +208,8 @@ function useConfirmation(
     const confirms = { previewId: confirmation.previewId, repeat: lost !== undefined }
     isBusy.value = true
     callApi(change.endpoint, { ...confirmation, confirms }).then(
-      ({ records: [first] = [] }) => {
-        done.value = `${escapeControls(change.title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
+      (result) => {
+        done.value = escapeControls(outcomeOf(change, result))
         close()
         if (change.next !== undefined) location.hash = change.next(sent)
         changeCount.value += 1
@@ -230,6 +232,13 @@ function useConfirmation(
   return { isBusy: isBusy.value, failure: failure.value, confirm }
 }
 
+function outcomeOf({ title, showsResult }: Change, result: ChangeView): string {
+  const [first] = result.records ?? []
+  if (first !== undefined)
+    return `${title}: done, at offset ${first.offset} of partition ${first.partition}.`
+  return showsResult ? result.summary : `${title}: done.`
+}
+
 function requestOf({ request, fields = {} }: Change, values: Values): ApiRequest<ChangeName> {
   const initial = initialValues(fields)
   return request(readValues(fields, values), (name) => values[name] !== initial[name])
@@ -241,7 +250,7 @@ function initialValues(fields: Readonly<Record<string, Field>>): Values {
   )
 }
 
-/** Requests a dry run, debounced while the user types. */
+/** Requests a dry run, debounced while the user types. It repeats one that may succeed later, as once a group has stopped. */
 function usePreview(change: Change, values: Values): { value: Preview | undefined } {
   const { endpoint, fields = {} } = change
   const preview = useSignal<Preview | undefined>(undefined)
@@ -258,17 +267,23 @@ function usePreview(change: Change, values: Values): { value: Preview | undefine
       const requested = { ...requestOf(change, values), dryRun: true, signal: abort.signal }
       return callApi(endpoint, requested).then(
         (planned) => ({ values, change: planned }),
-        (cause: unknown) => ({ values, error: withLabels(apiErrorOf(cause).message, fields) }),
+        (cause: unknown) => {
+          const { message, status, isTransient } = apiErrorOf(cause)
+          if ((isTransient || status === 409) && !abort.signal.aborted)
+            timer = setTimeout(refresh, 2000)
+          return { values, error: withLabels(message, fields) }
+        },
       )
     }
     const show = (next: Preview | undefined): void => {
       if (!abort.signal.aborted) preview.value = next
     }
-    const timer = setTimeout(() => {
+    const refresh = (): void => {
       look().then(show, (cause: unknown) => {
         show({ values, error: cause instanceof Error ? cause.message : String(cause) })
       })
-    }, 200)
+    }
+    let timer = setTimeout(refresh, 200)
     return () => {
       abort.abort()
       clearTimeout(timer)

@@ -185,6 +185,43 @@ const aclColumns: readonly Column<Acl>[] = [
 ]
 
 const entityTypes = { user: 'user', clientId: 'client ID', ip: 'IP address' }
+type QuotaOwner = Omit<EndpointRequest<'PATCH /quotas'>, 'quotas'>
+
+const quotaValue = {
+  label: 'Value (per broker)',
+  hint: 'A byte rate takes a unit, as in 10 MiB',
+  isNeeded: true,
+} as const
+
+function quotaOf(key: string, text: string): Readonly<Record<string, number>> {
+  const amount = Number(settingValue(key, text))
+  if (text.trim() === '' || !Number.isFinite(amount))
+    throw new Error(`Value must be a number, not ${text}.`)
+  return { [key]: amount }
+}
+
+function ownerText(owner: QuotaOwner): string {
+  return Object.entries(owner)
+    .map(
+      ([type, name]) =>
+        `${entityTypes[type as keyof QuotaOwner]} ${name === '' ? '(default)' : name}`,
+    )
+    .join(', ')
+}
+
+/** Sets a quota of one entity. */
+export function LimitButton({ owner }: { readonly owner: QuotaOwner }): VNode {
+  const options = quotaKeys.filter((key) => key.startsWith('connection') === 'ip' in owner)
+  return (
+    <ChangeButton
+      label="Limit"
+      title={`Limit ${ownerText(owner)}`}
+      endpoint="PATCH /quotas"
+      fields={{ key: { label: 'Quota', options }, value: quotaValue }}
+      request={({ key, value }) => ({ input: { ...owner, quotas: quotaOf(key, value) } })}
+    />
+  )
+}
 
 function SetQuota(): VNode {
   return (
@@ -195,18 +232,11 @@ function SetQuota(): VNode {
         type: { label: 'Entity type', options: Object.values(entityTypes) },
         name: { label: 'Name', is: 'name', hint: 'leave empty for the default quota' },
         key: { label: 'Quota', options: quotaKeys },
-        value: {
-          label: 'Value (per broker)',
-          hint: 'A byte rate takes a unit, as in 10 MiB',
-          isNeeded: true,
-        },
+        value: quotaValue,
       }}
       request={({ type, name, key, value }) => {
-        const amount = Number(settingValue(key, value))
-        if (value.trim() === '' || !Number.isFinite(amount))
-          throw new Error(`Value must be a number, not ${value}.`)
         const [owner = ''] = Object.entries(entityTypes).find(([, label]) => label === type) ?? []
-        return { input: { [owner]: name, quotas: { [key]: amount } } }
+        return { input: { [owner]: name, quotas: quotaOf(key, value) } }
       }}
     />
   )
@@ -225,16 +255,7 @@ function Quotas(): VNode {
               Object.entries(quotas).map(([key, value]) => ({ owner, key, value })),
             )}
             columns={[
-              {
-                head: 'Entity',
-                cell: ({ owner }) =>
-                  Object.entries(owner)
-                    .map(
-                      ([type, name]) =>
-                        `${entityTypes[type as keyof typeof entityTypes]} ${name === '' ? '(default)' : escapeControls(name)}`,
-                    )
-                    .join(', '),
-              },
+              { head: 'Entity', cell: ({ owner }) => escapeControls(ownerText(owner)) },
               { head: 'Quota', cell: ({ key }) => <span class="mono">{key}</span> },
               {
                 head: 'Value',

@@ -6,6 +6,7 @@ import { type Column, Table } from '../components/table.tsx'
 import { count, escapeControls, quota, rate, size } from '../format.ts'
 import { route, updateQuery } from '../route.ts'
 import { useQuery } from '../use-query.ts'
+import { LimitButton } from './access.tsx'
 
 const groupings = { client: 'Client', user: 'User', 'client-id': 'Client ID', address: 'Address' }
 
@@ -76,7 +77,7 @@ export function Clients(): VNode {
         {({ clients }) => (
           <Table
             label="Clients"
-            columns={columnsOf(sort)}
+            columns={columnsOf(by, sort)}
             rows={clients}
             empty="No clients were reported."
           />
@@ -90,8 +91,8 @@ function keyOf<K extends string>(table: Readonly<Record<K, unknown>>, text = '')
   return (Object.keys(table) as K[]).find((key) => key === text)
 }
 
-/** A narrow screen shows only the measure that ranks the rows. */
-function columnsOf(sort: ClientMeasure): readonly Column<ClientRow>[] {
+/** Of users, addresses and measures, a narrow screen shows only what groups or ranks the rows. */
+function columnsOf(by: keyof typeof groupings, sort: ClientMeasure): readonly Column<ClientRow>[] {
   return [
     {
       head: 'Client ID',
@@ -100,19 +101,33 @@ function columnsOf(sort: ClientMeasure): readonly Column<ClientRow>[] {
           {nameOf(clientId)}
           {Object.entries(quotas).map(([key, value]) => (
             <div class="quota">
-              <Badge tone="warn">{`${key} ${quota(key, value)}`}</Badge>
+              <Badge tone="warn">{`${key.replaceAll('_', ' ')} ${quota(key, value)}`}</Badge>
             </div>
           ))}
         </>
       ),
     },
-    { head: 'User', cell: ({ user }) => nameOf(user) },
-    { head: 'Address', cell: ({ address }) => nameOf(address) },
+    { head: 'User', ...(by !== 'user' && { is: 'extra' }), cell: ({ user }) => nameOf(user) },
+    {
+      head: 'Address',
+      ...(by !== 'address' && { is: 'extra' }),
+      cell: ({ address }) => nameOf(address),
+    },
     ...Object.entries(measures).map(([key, column]): Column<ClientRow> => ({
       ...column,
       is: key === sort ? 'number' : 'number extra',
     })),
+    { head: '', is: 'buttons', cell: limitButtonOf },
   ]
+}
+
+/** A quota needs exact names. Without authentication, the user says nothing about a client. */
+function limitButtonOf({ user, clientId, address }: ClientRow): VNode | null {
+  const hasId = clientId !== null && clientId !== '' && !clientId.includes('*')
+  const hasUser = user !== null && user !== 'ANONYMOUS'
+  const owner = { ...(hasUser && { user }), ...(hasId && { clientId }) }
+  if (hasId || hasUser) return <LimitButton owner={owner} />
+  return address === null ? null : <LimitButton owner={{ ip: address }} />
 }
 
 function nameOf(name: string | null): string {

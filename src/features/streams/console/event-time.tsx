@@ -3,10 +3,12 @@ import type { VNode } from 'preact'
 import type { GroupView } from '../../../protocol/http/core/views.ts'
 import { count, dateTime, escapeControls } from '../../../console/format.ts'
 import { Note, ResourceLink } from '../../../console/components/basics.tsx'
+import { ChangeButton } from '../../../console/components/change.tsx'
+import { link } from '../../../console/route.ts'
 import { Table } from '../../../console/components/table.tsx'
 
 export function EventTime({
-  group: { operators, watermarks },
+  group: { group: name, operators, watermarks },
 }: {
   readonly group: GroupView
 }): VNode {
@@ -22,6 +24,7 @@ export function EventTime({
           )}
         </>
       ))}
+      {operators.some(({ lateCount }) => lateCount > 0) && <Replay name={name} />}
       <div class="beside">
         {watermarks.length > 0 && (
           <Table
@@ -64,5 +67,19 @@ export function EventTime({
         )}
       </div>
     </>
+  )
+}
+
+function Replay({ name }: { readonly name: string }): VNode {
+  return (
+    <p class="actions">
+      <ChangeButton
+        showsResult
+        title="Replay late records"
+        endpoint="POST /streams/{application}/replay"
+        request={() => ({ name })}
+      />
+      <a href={link(['topics', `${name}-dropped-records`])}>View the dropped records</a>
+    </p>
   )
 }
