@@ -38,16 +38,24 @@ export class FlowIndex implements RowSource {
     return (await this.#index.keysIn(range, countMax)).map(rowNameOf)
   }
 
-  /** Like `names`, with the rows. It omits one that has been deleted meanwhile. */
+  /** Like `names`, with the rows. It skips those deleted meanwhile, and is shorter than `countMax` only at the end of the range. */
   async page<Kind extends RowKind>(
     kind: Kind,
-    range: NameRange,
+    range: Omit<NameRange, 'reverse'>,
     countMax: number,
   ): Promise<readonly { readonly name: string; readonly row: Rows[Kind] }[]> {
-    return (await this.names(kind, range, countMax)).flatMap((name) => {
-      const row = this.get(kind, name)
-      return row === undefined ? [] : { name, row }
-    })
+    const page: { readonly name: string; readonly row: Rows[Kind] }[] = []
+    for (let rest = range; page.length < countMax;) {
+      const count = countMax - page.length
+      const names = await this.names(kind, rest, count)
+      for (const name of names) {
+        const row = this.get(kind, name)
+        if (row !== undefined) page.push({ name, row })
+      }
+      if (names.length < count) break
+      rest = { ...range, from: `${names.at(-1)}\0` }
+    }
+    return page
   }
 
   async has(kind: RowKind, prefix: string): Promise<boolean> {
