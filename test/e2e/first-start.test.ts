@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { command } from '../processes/bundled.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
+import { hasCachedReads } from '../unit/host/system/cached-reads.ts'
 import { freePort } from '../processes/free-port.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'sluice-first-start-'))
@@ -41,7 +42,13 @@ test('a new node formats itself once, and advertises the listener that the clien
   expect(log).not.toContain('Formatted')
   const selected = log.split('\n').filter((line) => line.includes('fast-paths-selected'))
   expect(selected.map((line) => JSON.parse(line) as unknown)).toMatchObject([
-    { sockets: true, grpc: true, v8Flags: true, directIo: process.platform === 'linux' },
+    {
+      sockets: true,
+      grpc: true,
+      v8Flags: true,
+      directIo: process.platform === 'linux',
+      ...(hasCachedReads && { cachedReads: true }),
+    },
   ])
   expect((await cli(['consume', 'kept', '--from', 'beginning'])).stdout).toBe('before\n')
 

@@ -115,7 +115,7 @@ export const nodeEvents: LogEvents = {
     'Run the node on the version in `tested`.',
   ),
   'fast-paths-selected': info(
-    'Which optional fast paths are on: `sockets`, `grpc`, `v8Flags`, `cachedReads` and `directIo`. The last two also need the support of the kernel and the file system, which is tested for each file.',
+    'Which optional fast paths are on: `sockets`, `grpc`, `v8Flags`, `cachedReads` and `directIo`. `cachedReads` is on if a log directory supports it. `directIo` also needs the support of the file system, which is tested for each file.',
   ),
   'memory-sized': info(
     'The memory limits that the node found, and the buffer sizes that it chose.',

@@ -22,11 +22,14 @@ import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
 import { usesFastPath } from '../../protocol/grpc/fast-path/grpc-version.ts'
 import { hasDirectIo } from '../../host/system/files/direct-io.ts'
-import { systemPageCache } from '../../host/system/files/page-cache.ts'
+import { allowsCachedReads } from '../../host/system/files/page-cache.ts'
+import { markerName } from '../../log/storage/directory/marker.ts'
 import { isTestedNode, testedNodeMajor } from '../../host/system/node-version.ts'
 
 /** The exit status after a bug or the loss of the node's storage. */
 const failedStatus = 70
+/** How long a hung disk may delay the report of the fast paths. */
+const probeMs = 1000
 /** How long an additional broker may take to exit after its deadline. */
 const exitMs = 2000
 
@@ -69,7 +72,7 @@ export async function serve(
   const telemetry = await nodeTelemetry(settings)
   const buffers = Object.fromEntries(sizedSettings.map((key) => [key, settings[key]]))
   telemetry.log('info', 'memory-sized', { ...limits, processBytes, ...buffers })
-  logFastPaths(settings, telemetry)
+  await logFastPaths(settings, telemetry)
   for (const note of notes) telemetry.log('warn', 'configuration-warning', { remark: note })
   const supervisor = new BrokerSupervisor(settings, telemetry, brokerHeapMib)
   const running: RunningNode = {
@@ -210,14 +213,20 @@ function statusOf(node: Node | undefined): NodeStatus | string {
 }
 
 /** Logs at startup which of the optional fast paths a node uses. Each has a slower fallback. */
-function logFastPaths(settings: Settings, telemetry: Telemetry): void {
+async function logFastPaths(settings: Settings, telemetry: Telemetry): Promise<void> {
+  const probes = settings['log.dirs'].map(async (directory) =>
+    Promise.race([
+      allowsCachedReads(`${directory}/${markerName}`),
+      pause(probeMs, false, { ref: false }),
+    ]),
+  )
   const installed = process.versions.node
   telemetry.log('info', 'fast-paths-selected', {
     nodejs: installed,
     sockets: isTestedNode,
     grpc: usesFastPath,
     v8Flags: isTestedNode,
-    cachedReads: systemPageCache() !== undefined,
+    cachedReads: (await Promise.all(probes)).includes(true),
     directIo: hasDirectIo && settings['log.direct.io.enable'],
   })
   if (!isTestedNode)

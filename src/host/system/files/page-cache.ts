@@ -9,6 +9,7 @@
  */
 import type * as Ffi from 'node:ffi'
 import { constants } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { freeBuffer } from '../../../base/buffer-refcount.ts'
 import { type FileRange } from '../../../ports/file-store.ts'
 import { isTestedNode } from '../node-version.ts'
@@ -110,6 +111,16 @@ let loaded: { readonly cache: PageCache | undefined } | undefined
 export function systemPageCache(): PageCache | undefined {
   loaded ??= { cache: isKnownSystem && isTestedNode ? load() : undefined }
   return loaded.cache
+}
+
+/** Whether the kernel and the file system allow cached reads of this file. False if it cannot be opened. */
+export async function allowsCachedReads(file: string): Promise<boolean> {
+  try {
+    await using handle = await open(file)
+    return systemPageCache()?.prepare(handle.fd) === true
+  } catch {
+    return false
+  }
 }
 
 function load(): PageCache | undefined {

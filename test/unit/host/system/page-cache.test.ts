@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { systemFileStore } from '../../../../src/host/system/files/system-file-store.ts'
+import { allowsCachedReads } from '../../../../src/host/system/files/page-cache.ts'
 import { hasCachedReads } from './cached-reads.ts'
 
 const mib = 1_048_576
@@ -25,6 +26,12 @@ async function openCold(path: string) {
 }
 
 describe.runIf(hasCachedReads)('on Linux', () => {
+  test('support is reported only for a file whose file system has it', async () => {
+    const path = await createFile()
+    const files = [path, `${path}.missing`, '/proc/self/status']
+    expect(await Promise.all(files.map(allowsCachedReads))).toEqual([true, false, false])
+  })
+
   test('neither a missed cached read nor an ordinary read brings other pages into the cache', async () => {
     const path = await createFile()
     const file = await openCold(path)
