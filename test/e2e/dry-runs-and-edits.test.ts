@@ -227,6 +227,7 @@ const dryRuns: Readonly<Record<string, () => Promise<unknown>>> = {
   'queues.retryJob': async () =>
     client.admin.queues.retryJob('jobs', delayedJob.id, { group: 'workers', ...preview }),
   'deadLetters.retry': async () => client.admin.deadLetters.retry('gone', preview),
+  'deadLetters.delete': async () => client.admin.deadLetters.delete('gone', preview),
   'schedules.upsert': async () => client.admin.schedules.upsert(draft, 'new', yearly, preview),
   'schedules.pause': async () => client.admin.schedules.pause('jobs', 'active', preview),
   'schedules.resume': async () => client.admin.schedules.resume('jobs', 'paused', preview),

@@ -85,7 +85,7 @@ export class WebContext {
       probe: async (...call: Parameters<Transport['probe']>) => ports.transport.probe(...call),
       connect,
     }
-    const authorizesScheduled = this.hooks.beforeRequest?.produce !== undefined
+    const { authorizesScheduled = false } = this.hooks
     const { clock } = ports
     this.transport = localTransport(this.listen, { transport, clock }, { authorizesScheduled })
     this.leaders = partitionLeaders({ ...ports, transport })(this.listen)
@@ -240,6 +240,17 @@ export class ClusterAccess {
   }
 
   /**
+   * Another broker sees this node's credentials. An operation whose handler applies ACLs itself, beyond the `permission`
+   * that this node checks, therefore has the field `onBehalfOf`.
+   */
+  #namingCaller<A extends ApiName>(api: A, request: Apis[A]['request']): Apis[A]['request'] {
+    const kind = operationOf(api).request
+    if (kind.is !== 'shape' || !('onBehalfOf' in kind.fields)) return request
+    const { principal, peer } = this.#caller
+    return { ...request, onBehalfOf: { principal, peer } }
+  }
+
+  /**
    * Attaches the caller to every request. Without one, the node would treat the request as its own and allow
    * everything.
    */
@@ -255,7 +266,7 @@ export class ClusterAccess {
           if (amended?.ok === false) return amended
           // Forward controller requests through this node, whose audit log and quotas know the caller.
           const target = operationOf(api).viaBrokers === true ? own : channel
-          return target.request(api, amended?.value ?? request, {
+          return target.request(api, this.#namingCaller(api, amended?.value ?? request), {
             signal: this.#signal,
             ...requestOptions,
             caller: this.#caller,

@@ -17,7 +17,7 @@ import { type FetchedOffset } from './status/group-progress.ts'
 export interface WebHooks<Access> {
   /**
    * Rejects or amends a request of `ClusterAccess.client`. Another broker sees this node's credentials, so a check that
-   * the handler makes itself, instead of the guard, must be made here.
+   * the handler makes itself, instead of the guard, must be made here unless the request has the field `onBehalfOf`.
    */
   readonly beforeRequest?: {
     readonly [A in ApiName]?: (
@@ -25,6 +25,8 @@ export interface WebHooks<Access> {
       request: Apis[A]['request'],
     ) => Promise<Outcome<Apis[A]['request']>>
   }
+  /** `beforeRequest.produce` authorizes the targets of records for `__scheduled`, so this node may forward them. */
+  readonly authorizesScheduled?: boolean
   readonly shareGroups?: ShareGroupHooks<Access>
   readonly streams?: StreamsHooks
   readonly schemas?: SchemaHooks<Access>

@@ -40,11 +40,7 @@ export const queues: WebFeature<keyof typeof queueEndpoints> = {
     beforeRequest: {
       produce: authorizeScheduledWrite,
       'change-scheduled': authorizeScheduledChange,
-      // A schedule belongs to the caller, also if this node forwards the request with its own credentials.
-      'change-schedule': async (access, request) => {
-        const { principal, peer } = access.context()
-        return Promise.resolve({ ok: true, value: { ...request, onBehalfOf: { principal, peer } } })
-      },
     },
+    authorizesScheduled: true,
   },
 }

@@ -51,7 +51,7 @@ import { sleep } from '../../runtime/sleep.ts'
 import { type TimerWheel } from '../../runtime/timer-wheel.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { type StateMachineSpec, type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
-import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
+import { type Authorizer, type Requester } from '../../cluster/access/core/authorizer.ts'
 import { mayDescribe } from '../../protocol/core/api/guards.ts'
 import { type GroupServiceDeps } from './group-service-deps.ts'
 import { GroupShardService } from './group-shard-service.ts'
@@ -298,9 +298,15 @@ export class GroupCoordinator {
   }
 
   /** Returns the events of a group since this broker became its coordinator. */
-  async explain(groupId: string, context: RequestContext): Promise<Outcome<ExplainResponse>> {
+  async explain(
+    groupId: string,
+    context: RequestContext,
+    onBehalfOf: Requester | undefined,
+  ): Promise<Outcome<ExplainResponse>> {
     const described = await this.handle('describe-groups', { groupIds: [groupId] }, context)
-    const access = this.#options.authorizer?.accessOf(context.principal, context.peer)
+    const { authorizer } = this.#options
+    const { principal, peer } = authorizer?.clientOf(context, onBehalfOf) ?? context
+    const access = authorizer?.accessOf(principal, peer)
     const events = this.#history.of(
       groupId,
       (topic) => access === undefined || mayDescribe(access, 'topic', topic),

@@ -29,6 +29,12 @@ export interface AuthorizerOptions {
   readonly allowsIfNoAcl: boolean
 }
 
+/** Who has sent a request, and from which address and port. */
+export interface Requester {
+  readonly principal: string
+  readonly peer: string
+}
+
 /** Maximum number of callers in the cache. The most recent ones are kept. */
 const callerCountMax = 10_000
 
@@ -43,6 +49,14 @@ export class Authorizer {
 
   constructor(options: AuthorizerOptions) {
     this.#options = options
+  }
+
+  /** Returns the client on whose behalf a request runs. Only a node may name another client than itself. */
+  clientOf(caller: Requester, onBehalfOf: Requester | undefined): Requester {
+    if (onBehalfOf === undefined) return caller
+    const access = this.accessOf(caller.principal, caller.peer)
+    const denial = access?.denial('cluster-action', { type: 'cluster', name: clusterName })
+    return denial === undefined ? onBehalfOf : caller
   }
 
   /** Returns the permissions of a caller, or undefined for a super user. `peer` is the caller's address and port. */

@@ -9,6 +9,7 @@ import {
   type DeadLetterSelector,
   type DeadLetterList,
 } from '../client/admin/dead-letters/dead-letter-admin.ts'
+import { undeletableAdvice } from '../client/admin/dead-letters/dead-flow-jobs.ts'
 import { withClientWarnIfStale } from '../../../app/cli/unavailable-nodes.ts'
 import { confirm } from '../../../app/cli/confirm.ts'
 import { withMissingAcls, withClient } from '../../../app/cli/connect.ts'
@@ -39,7 +40,7 @@ interface Selection {
 
 const help = `
 TOPIC is the dead-letter topic of a consumer or queue, or the target topic of scheduled records that could not be delivered.
-The dead jobs of a queue's flows count as records of QUEUE.dead. Deleting one cancels it and its descendants.
+The dead jobs of a queue's flows count as records of QUEUE.dead. Deleting one cancels it, unless it has unfinished descendants.
 
 Examples:
   sluice dlq list jobs.dead
@@ -169,18 +170,21 @@ async function remove(
 ): Promise<void> {
   const shell = Shell.of(command)
   const selection = selectionOf(topic, givenIds, options)
-  const count = await withTopicAdmin(shell, topic, async (admin) => {
+  const { count, keptCount } = await withTopicAdmin(shell, topic, async (admin) => {
     const { ids, reason, exactReason } = selection
     const isConfirmed = ids !== undefined || options.yes === true
     const snapshot = isConfirmed ? undefined : await confirmDeletion(admin, selection)
-    return admin.deadLetters.delete(topic, {
-      ids,
-      reason,
-      exactReason,
-      snapshot,
-    })
+    const deleted = await admin.deadLetters.delete(topic, { ids, reason, exactReason, snapshot })
+    const isShort = deleted < (ids?.length ?? 0)
+    const left = isShort ? await admin.deadLetters.list(topic, { ids, countMax: 0 }) : undefined
+    return { count: deleted, keptCount: left?.undeletableCount ?? 0 }
   })
   shell.printResult({ topic, count }, `${counted(count, 'record')} deleted.`)
+  if (keptCount > 0)
+    throw new CommandError(
+      'FAILED',
+      `${counted(keptCount, 'job')} not deleted. ${undeletableAdvice}`,
+    )
   requireAllFound(selection, count)
 }
 
@@ -239,13 +243,20 @@ async function confirmDeletion(
   admin: Admin,
   { topic, reason, exactReason }: Selection,
 ): Promise<string> {
-  const { count, snapshot } = await admin.deadLetters.list(topic, {
+  const {
+    count,
+    undeletableCount = 0,
+    snapshot,
+  } = await admin.deadLetters.list(topic, {
     reason,
     exactReason,
     countMax: 0,
   })
   if (count === 0) return snapshot
-  const what = `${counted(count, 'dead-letter record')} of ${topic}`
+  // The deletion must not run unconfirmed, because the descendants may finish before it.
+  if (count === undeletableCount)
+    throw new CommandError('FAILED', `Nothing was deleted. ${undeletableAdvice}`)
+  const what = `${counted(count - undeletableCount, 'dead-letter record')} of ${topic}`
   const isConfirmed = await confirm(`Delete ${what}?`)
   if (isConfirmed === undefined) throw new CommandError('USAGE', `This deletes ${what}: add --yes.`)
   if (!isConfirmed) throw new CommandError('FAILED', 'Nothing was deleted.')

@@ -12,6 +12,8 @@ import {
   settledTopic,
 } from '../../../cluster/ownership/core/names.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
+import { queueOfDeadJobs } from '../client/admin/dead-letters/dead-flow-jobs.ts'
+import { flowClientOf } from '../client/flows/flow-client.ts'
 
 /** Counting reads the records on the broker's event loop. A larger topic, or one that is slow, gets an upper limit. */
 const countedLengthMax = 10_000
@@ -43,10 +45,16 @@ export const deadLetterTopicHandlers = {
     const rows = await mapBounded(concurrencyMax, candidates, async ({ id, name }) => {
       const recordCount = lengths.get(id) ?? null
       const read = [name, settledTopic(name)].filter((each) => names.has(each))
-      const isCountable = recordCount !== null && recordCount <= countedLengthMax
+      const flowCount = await deadFlowJobCountOf(access, name, signal)
+      const countMax = recordCount === null || flowCount === null ? null : recordCount + flowCount
+      const isCountable = countMax !== null && countMax <= countedLengthMax
       const count =
-        recordCount === 0 ? 0 : isCountable ? await countOf(access, read, signal) : undefined
-      return { topic: name, count: count ?? recordCount, isExact: count !== undefined }
+        recordCount === 0
+          ? (flowCount ?? undefined)
+          : isCountable
+            ? await countOf(access, read, signal)
+            : undefined
+      return { topic: name, count: count ?? countMax, isExact: count !== undefined }
     })
     return rows
       .filter(({ topic, count }) => count !== 0 || isCertain(topic))
@@ -69,6 +77,27 @@ async function lengthsOf(
     lengths.set(topicId, isKnown ? sum + end.value - start.value : null)
   }
   return lengths
+}
+
+/** The dead jobs of flows that count as records of a topic, and that the caller may see. Null if that is unknown. */
+async function deadFlowJobCountOf(
+  access: ClusterAccess,
+  topic: string,
+  signal: AbortSignal,
+): Promise<number | null> {
+  const queue = queueOfDeadJobs(topic)
+  if (queue === undefined || !access.canDescribe('group', queue)) return 0
+  const cluster = access.client().connection()
+  try {
+    if ((await missingPermissions(cluster, { topics: [queue] }, signal)) !== undefined) return 0
+    const deadline = { atMs: cluster.ports.clock.nowMs() + countTimeoutMs, signal }
+    const listing = { queue, state: 'dead', countMax: 0 } as const
+    const responses = await flowClientOf(cluster).list(listing, deadline)
+    return responses.reduce((sum, { deadCount }) => sum + deadCount, 0)
+  } catch (cause) {
+    if (signal.aborted || cause instanceof SluiceError) return null
+    throw cause
+  }
 }
 
 /** `topics` are a dead-letter topic and its `.settled` topic, if it has one. Undefined if they cannot be read in time. */

@@ -4,7 +4,9 @@ import { commandLine } from '../../../base/command-line.ts'
 import {
   type DeadLetterSelector,
   type DeadLetterList,
+  type DeadLetterRetryOptions,
 } from '../client/admin/dead-letters/dead-letter-admin.ts'
+import { undeletableAdvice } from '../client/admin/dead-letters/dead-flow-jobs.ts'
 import { queueOf } from '../../../cluster/ownership/core/names.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { jsonBytes } from '../../../app/operations/json-record.ts'
@@ -113,10 +115,8 @@ async function planDeadLetterChange(
   }
   const { deadLetters } = access.client().admin
   const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
-  const { count, records, snapshot } = await listDeadLetters(access, name, {
-    ...selection,
-    snapshot: requested.snapshot,
-  })
+  const listed = await listDeadLetters(access, name, { ...selection, snapshot: requested.snapshot })
+  const { count, records, snapshot } = listed
   const choice = { ...selection, snapshot }
   const flags = { reason, 'exact-reason': exactReason, all, 'all-groups': allGroups }
   const command = commandLine(`dlq ${verb}`, [name, ...(choice.ids ?? [])], flags)
@@ -124,23 +124,31 @@ async function planDeadLetterChange(
     return planScheduledChange(access, verb === 'retry' ? verb : 'cancel', { topic: name, id })
   if (count === 0)
     throw new SluiceError('RESOURCE_NOT_FOUND', `Topic ${name} has no matching dead-letter record.`)
-  if (isDryRun && verb === 'retry' && !allGroups)
-    await deadLetters.retry(name, { ...choice, validateOnly: true })
+  const keptCount = verb === 'delete' ? (listed.undeletableCount ?? 0) : 0
+  if (keptCount === count)
+    throw new SluiceError('INVALID_ARGUMENT', `Nothing can be deleted. ${undeletableAdvice}`)
+  if (isDryRun)
+    await validateChange(
+      access,
+      verb,
+      { topic: name, records },
+      { ...choice, ...(allGroups && verb === 'retry' && { allGroups }) },
+    )
   const origins = [...new Set(records.map(({ topic }) => topic))].join(', ')
-  const which = counted(count, 'dead-letter record')
+  const which = counted(count - keptCount, 'dead-letter record')
   return {
     summary:
       verb === 'retry'
         ? `Resends ${which} to ${origins}${count > records.length ? ' and any other source topics' : ''}. ${allGroups ? 'Every group that consumes those topics receives them.' : 'Only the group that failed receives each.'}`
-        : `Deletes ${which}.`,
+        : `Deletes ${which}.${keptText('Keeps', keptCount)}`,
     command,
     snapshot,
-    target: { count, snapshot, reason, exactReason },
+    target: { count, keptCount, snapshot, reason, exactReason },
     run: async () => {
-      if (verb === 'delete')
-        return {
-          summary: `Deleted ${counted(await deadLetters.delete(name, choice), 'dead-letter record')}.`,
-        }
+      if (verb === 'delete') {
+        const deleted = counted(await deadLetters.delete(name, choice), 'dead-letter record')
+        return { summary: `Deleted ${deleted}.${keptText('Kept', keptCount)}` }
+      }
       const done = await deadLetters.retry(name, { ...choice, allGroups })
       const summary = `Retried ${counted(done.count, 'dead-letter record')}.`
       if (done.incompleteCount === 0) return { summary }
@@ -150,6 +158,22 @@ async function planDeadLetterChange(
       )
     },
   }
+}
+
+/** Makes the checks of a retry or deletion. `records` are the first of the list, which begins with the scheduled ones. */
+async function validateChange(
+  access: ClusterAccess,
+  verb: 'retry' | 'delete',
+  { topic, records }: Pick<DeadLetterList, 'records'> & { readonly topic: string },
+  options: DeadLetterRetryOptions,
+): Promise<void> {
+  if (records.some(({ id, group }) => group === undefined && !id.includes('@')))
+    await requireScheduledChange(access, topic, verb === 'retry' ? verb : 'cancel')
+  await access.client().admin.deadLetters[verb](topic, { ...options, validateOnly: true })
+}
+
+function keptText(verb: string, count: number): string {
+  return count === 0 ? '' : ` ${verb} ${counted(count, 'job')}. ${undeletableAdvice}`
 }
 
 async function planScheduledChange(

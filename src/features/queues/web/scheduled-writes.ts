@@ -25,7 +25,10 @@ import { type ChangeScheduledRequest } from '../core/api/scheduled.ts'
 
 const scheduledChangeOperations = { retry: ['delete', 'write'], cancel: ['delete'] } as const
 
-/** A forwarded record belongs to this node, so one that waits would escape the caller's limits, and is rejected. */
+/**
+ * A forwarded record belongs to this node. One that waits would escape the caller's limits, and one that replaces or
+ * aliases another record would do so with this node's permissions. Those are rejected.
+ */
 export async function authorizeScheduledWrite(
   access: ClusterAccess,
   request: ProduceRequest,
@@ -36,7 +39,7 @@ export async function authorizeScheduledWrite(
   for (const { records } of request.partitions.filter(({ topicId }) => topicId === id))
     for await (const header of firstHeadersOf(records, started.ports.compressor)) {
       const spec = specOf(header)
-      if (spec?.kind !== 'delay' || spec.ms !== 0) {
+      if (spec === undefined || !isForwardable(spec)) {
         const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
         return reject('INVALID_TOPIC_EXCEPTION', message)
       }
@@ -44,6 +47,11 @@ export async function authorizeScheduledWrite(
       if (spec.deduplication?.scope !== undefined) names.add(queueOf(spec.topic))
     }
   return withPermissions(access, request, [...names], ['write'])
+}
+
+function isForwardable({ kind, ms, deduplication }: ScheduleSpec): boolean {
+  const { ifPending = 'keep', scope } = deduplication ?? {}
+  return kind === 'delay' && ms === 0 && ifPending === 'keep' && scope !== 'alias'
 }
 
 /** Requires the permissions that changing another user's records needs. */

@@ -30,6 +30,14 @@ export const explain = defineOperation({
     type: enumOf(explainedTypes),
     /** A topic name, group ID, broker ID or transactional ID; '' for the controller. */
     name: text,
+    /** The client for which a node forwards the request. Ignored unless the caller may act as a node. */
+    onBehalfOf: optional(
+      shape({
+        principal: text,
+        /** The client's address. */
+        peer: text,
+      }),
+    ),
   }),
   /**
    * The most recent events, in order. Empty for a topic or broker that neither exists nor appears in the retained
@@ -51,5 +59,5 @@ export const explain = defineOperation({
  *
  * @interface
  */
-export type ExplainRequest = Value<typeof explain.request>
+export type ExplainRequest = Omit<Value<typeof explain.request>, 'onBehalfOf'>
 export type ExplainResponse = Value<typeof explain.response>

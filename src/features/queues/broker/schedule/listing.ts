@@ -104,7 +104,7 @@ function listedEntry(id: Offset, entry: Entry, atMs: number): ScheduledEntry {
 export async function describeEntries(
   replica: ScheduleReplica,
   index: ScheduleIndex,
-  request: DescribeScheduledRequest & Pick<OutcomeQuery, 'caller' | 'validator'>,
+  request: DescribeScheduledRequest & Pick<OutcomeQuery, 'caller' | 'via' | 'validator'>,
 ): Promise<readonly ScheduledOutcome[]> {
   const read = (id: Offset): Entry | undefined => {
     const bytes = index.read(id)

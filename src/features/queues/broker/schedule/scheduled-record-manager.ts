@@ -187,7 +187,8 @@ export class ScheduledRecordManager {
       if (!confirmed.ok) return confirmed
     }
     const validator = newEntryValidator(this.#deps)
-    const query = { ...request, ids, caller: context, validator }
+    const caller = this.#clientOf(request, context)
+    const query = { ...request, ids, caller, via: context.principal, validator }
     return readIndex(async () => ({
       outcomes:
         request.deduplicationId === undefined
@@ -231,7 +232,8 @@ export class ScheduledRecordManager {
       const rejection = topics.ok ? await dispatcher.schemaIds.lookUp(topics.value) : topics
       if (rejection !== undefined) return rejection
     }
-    return dispatcher.change(entryChange(request, context), context.deadlineAtMs)
+    const caller = this.#clientOf(request, context)
+    return dispatcher.change(entryChange(request, caller), context.deadlineAtMs)
   }
 
   async changeFlows(
@@ -241,7 +243,8 @@ export class ScheduledRecordManager {
     // A round begins only once the index has all earlier ones, and no producer writes to a flow.
     const found = await this.#replicas.get(request.partition)?.caughtUp(0, context.deadlineAtMs)
     if (found?.ok !== true) return found ?? notLeader(request.partition)
-    return found.value.change(found.value.flows.changeOf(request, context), context.deadlineAtMs)
+    const caller = this.#clientOf(request, context)
+    return found.value.change(found.value.flows.changeOf(request, caller), context.deadlineAtMs)
   }
 
   async describeFlows(
@@ -257,7 +260,10 @@ export class ScheduledRecordManager {
     )
     if (found?.ok !== true) return found ?? notLeader(request.partition)
     const dispatcher = found.value
-    const reader = { validator: newEntryValidator(this.#deps), caller: context }
+    const reader = {
+      validator: newEntryValidator(this.#deps),
+      caller: this.#clientOf(request, context),
+    }
     const read = await readIndex(async () => describeFlows(dispatcher, request, reader))
     if (!read.ok) return read
     if (!read.value.ok || !needsConfirmation(request, read.value.value)) return read.value
@@ -266,16 +272,18 @@ export class ScheduledRecordManager {
   }
 
   async #release(
-    { partition, topic = '', releases = [], soleGroupId }: ChangeScheduledRequest,
+    request: ChangeScheduledRequest,
     context: RequestContext,
   ): Promise<Outcome<ChangeScheduledResponse>> {
+    const { partition, topic = '', releases = [], soleGroupId } = request
     if (releases.length > scheduledCountMax)
       return reject(
         'INVALID_REQUEST',
         `a request may release at most ${scheduledCountMax} ranges: send several`,
       )
     const validator = newEntryValidator(this.#deps)
-    const denial = validator.authorize(context, 'describe', topic)
+    const caller = this.#clientOf(request, context)
+    const denial = validator.authorize(caller, 'describe', topic)
     if (denial !== undefined) return denial
     const topicId = validator.image.topicIds.get(topic)
     if (topicId === undefined) return { ok: true, value: { changes: [] } }
@@ -288,7 +296,7 @@ export class ScheduledRecordManager {
     if (ids.value.length === 0) return { ok: true, value: { changes: [] } }
     const groupIds = soleGroupId === undefined ? [] : await this.#deps.shareGroupsOf(topicId)
     if (groupIds.some((id) => id !== soleGroupId)) return { ok: true, value: { changes: [] } }
-    return dispatcher.change(windowRelease(ids.value, context), context.deadlineAtMs)
+    return dispatcher.change(windowRelease(ids.value, caller), context.deadlineAtMs)
   }
 
   async changeSchedule(
@@ -452,6 +460,12 @@ export class ScheduledRecordManager {
     if (replica === undefined) return notLeader(partition)
     const found = await replica.caughtUp(replica.log.highWatermark(), deadlineAtMs)
     return found.ok ? { ok: true, value: { replica, dispatcher: found.value } } : found
+  }
+
+  /** The client whose ACLs apply to a request. */
+  #clientOf({ onBehalfOf }: { readonly onBehalfOf?: Sender }, context: RequestContext): Sender {
+    if (onBehalfOf === undefined) return context
+    return newEntryValidator(this.#deps).clientOf(context, onBehalfOf)
   }
 
   #moment(): Moment {

@@ -21,7 +21,7 @@ import {
   trueOrAbsent,
   type Value,
 } from '../../../../protocol/core/api/shape.ts'
-import { describesScheduled, scheduledPartition } from './scheduled.ts'
+import { describesScheduled, scheduleCaller, scheduledPartition } from './scheduled.ts'
 
 export const flowLimits = {
   /** The jobs of one flow, and so the children of one parent. */
@@ -130,7 +130,7 @@ const flowChange = shape({
   isReplay: optional(trueOrAbsent),
   /** For `cancel`: whether the job's deduplication window ends. Absent: only if no other share group reads the topic. */
   releasesWindow: optional(flag),
-  /** For `cancel` and `retry`: changes nothing unless the job is dead. */
+  /** For `cancel` and `retry`: changes nothing unless the job is dead. `cancel` also spares a job with unfinished descendants. */
   onlyIfDead: optional(trueOrAbsent),
 })
 export type FlowChange = Value<typeof flowChange>
@@ -173,6 +173,8 @@ export const changeFlows = defineOperation({
     partition,
     /** At most 1,000 changes. */
     changes: list(flowChange),
+    /** The client for which a node forwards the request. Ignored unless the caller may act as a node. */
+    onBehalfOf: optional(scheduleCaller),
   }),
   response: shape({
     /** Results for a non-empty prefix of the changes. The caller sends another request for the rest. */
@@ -216,6 +218,8 @@ const flowJobView = shape({
   undoneCount: count,
   /** The required children of the last step that are dead or cancelled. */
   failedCount: count,
+  /** The job is dead, but some of its descendants may still run. */
+  hasUnfinishedDescendants: optional(trueOrAbsent),
   /** The record of a `queued` job, once it is delivered. */
   position: optional(ticketPosition),
   /** When a scheduled job is due, or a finished one ended, in ms since the Unix epoch. */
@@ -249,6 +253,8 @@ const flowQuery = shape({
   wantsRoot: optional(trueOrAbsent),
   /** Includes up to this many bytes of the keys and values. */
   valueBytesMax: count,
+  /** Returns the denial that a cancellation or retry of the job would get. */
+  checksChange: optional(trueOrAbsent),
   /** Includes the results. */
   wantsResults: optional(trueOrAbsent),
   /** The caller acts on this run, so the leader confirms its leadership unless the job has reached it. */
@@ -304,6 +310,8 @@ export const describeFlows = defineOperation({
         after: optional(text),
       }),
     ),
+    /** The client for which a node forwards the request. Ignored unless the caller may act as a node. */
+    onBehalfOf: optional(scheduleCaller),
   }),
   response: shape({
     /** Results for a non-empty prefix of the queries. The caller sends another request for the rest. */

@@ -88,6 +88,13 @@ export function scheduleIdOf(schedulePartition: number, id: number): string {
 /** Maximum records that one request lists or changes. */
 export const scheduledCountMax = 1000
 
+/** The `onBehalfOf` of each operation for which the leader authorizes more than its `permission` does. */
+export const scheduleCaller = shape({
+  principal: text,
+  /** The client's address. */
+  peer: text,
+})
+
 const scheduledTopicCounts = shape({
   topic: text,
   /** Records that are not due yet. */
@@ -223,6 +230,8 @@ export const describeScheduled = defineOperation({
     isWhole: optional(flag),
     /** Requests only `isOrdered`. */
     wantsOrder: optional(flag),
+    /** The client for which a node forwards the request. Ignored unless the caller may act as a node. */
+    onBehalfOf: optional(scheduleCaller),
   }),
   /** Results for the first `scheduledCountMax` of `ids`. */
   response: shape({
@@ -273,6 +282,8 @@ export const changeScheduled = defineOperation({
     releases: nonEmptyList(jobRange),
     /** With `releases`: nothing is released if a share group other than this one reads the topic. */
     soleGroupId: optional(text),
+    /** The client for which a node forwards the request. Ignored unless the caller may act as a node. */
+    onBehalfOf: optional(scheduleCaller),
   }),
   /** Results for a non-empty prefix of `ids`. The caller sends another request for the rest. */
   response: shape({

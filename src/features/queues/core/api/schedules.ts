@@ -8,6 +8,7 @@ import {
   nameProblem,
   shownNumber,
   describesScheduled,
+  scheduleCaller,
   scheduledPartition,
 } from './scheduled.ts'
 import {
@@ -224,13 +225,7 @@ export const changeSchedule = defineOperation({
     /** Returns the result without applying the change. */
     validateOnly: flag,
     /** The client for which a node forwards the request. Ignored unless the caller may act as a node. */
-    onBehalfOf: optional(
-      shape({
-        principal: text,
-        /** The client's address. */
-        peer: text,
-      }),
-    ),
+    onBehalfOf: optional(scheduleCaller),
   }),
   response: shape({
     /** The effect of the change. */

@@ -6,7 +6,12 @@ import { type FlowChange, type FlowChanged } from '../api/flows.ts'
 import { isValidReport } from '../api/jobs.ts'
 import { decidePart } from './add-group.ts'
 import { type FlowAccess } from './flow-access.ts'
-import { type FlowGraph, isInLastStep, publicStateOf } from './flow-graph.ts'
+import {
+  type FlowGraph,
+  isDeadWithUnfinishedDescendants,
+  isInLastStep,
+  publicStateOf,
+} from './flow-graph.ts'
 import { groupOf, isAdopted, refAt, refOf } from './flow-ids.ts'
 import { type JobRow, type RowSource } from './flow-rows.ts'
 
@@ -31,16 +36,28 @@ export function decideFlowChange(
   if (state === 'completed' || (change.onlyIfDead && state !== 'dead'))
     return { isDone: false, state }
   if (action === 'supersede') return { isDone: supersede(graph, ref, job, change.run), state }
-  // The change can reach every queue of the flow.
-  for (const other of graph.table.get('g', graph.flowOf(ref))?.queues ?? []) {
-    const otherDenial = access.toWork(other)
-    if (otherDenial !== undefined) return failure(otherDenial)
-  }
+  const flowDenial = denialToChangeFlow(graph.table, access, ref)
+  if (flowDenial !== undefined) return failure(flowDenial)
   if (action === 'retry') return { isDone: retry(graph, ref, job), state }
+  if (change.onlyIfDead && isDeadWithUnfinishedDescendants(job)) return { isDone: false, state }
   if (state === 'cancelled')
     return { isDone: true, isRepeated: true, state: job.end?.cancelledIn ?? 'queued' }
   graph.cancel(ref, job, change.releasesWindow)
   return { isDone: true, state }
+}
+
+/** The cancellation or retry of a job can reach every queue of its flow. */
+export function denialToChangeFlow(
+  rows: RowSource,
+  access: FlowAccess,
+  ref: string,
+): Rejection | undefined {
+  const flow = rows.get('g', groupOf(ref))?.flow ?? ''
+  for (const queue of rows.get('g', flow)?.queues ?? []) {
+    const denial = access.toWork(queue)
+    if (denial !== undefined) return denial
+  }
+  return undefined
 }
 
 /** Returns a job of this queue, unless its group is unsealed or is being deleted. */

@@ -441,21 +441,37 @@ export class FlowGraph implements FlowHooks {
   /** Every change of a state passes through here, to keep the lists and the parent's counts right. */
   #move(ref: string, job: JobRow, state: RowState): void {
     const before = standingOf(job)
+    const wasUnfinishedDead = isUnfinishedDead(job)
     this.#list(ref, job, -1)
     job.state = state
     this.#list(ref, job, 1)
     this.table.put('j', ref, job)
+    this.#countUnfinishedDead(job, wasUnfinishedDead)
     const after = standingOf(job)
     if (before === after || job.parent === undefined) return
     const parent = this.table.get('j', job.parent)
     if (parent?.children === undefined) return
     const { children } = parent
+    const wasParentUnfinishedDead = isUnfinishedDead(parent)
     children.undoneCount += Number(before === 'done') - Number(after === 'done')
     children.failedCount += Number(after === 'failed') - Number(before === 'failed')
     if (after === 'failed' && parent.state !== 'cancelled')
       children.cause = (state === 'dead' ? job.children?.cause : undefined) ?? ref
     this.table.put('j', job.parent, parent)
+    this.#countUnfinishedDead(parent, wasParentUnfinishedDead)
     this.#settle(job.parent, parent)
+  }
+
+  /** Updates the ancestors of a job after a change. `wasCounted` is what `isUnfinishedDead` returned before it. */
+  #countUnfinishedDead(job: JobRow, wasCounted: boolean): void {
+    if (isUnfinishedDead(job) === wasCounted || job.parent === undefined) return
+    const parent = this.table.get('j', job.parent)
+    if (parent?.children === undefined) return
+    const wasParentCounted = isUnfinishedDead(parent)
+    const count = (parent.children.unfinishedDeadCount ?? 0) + (wasCounted ? -1 : 1)
+    parent.children.unfinishedDeadCount = count > 0 ? count : undefined
+    this.table.put('j', job.parent, parent)
+    this.#countUnfinishedDead(parent, wasParentCounted)
   }
 
   /** Makes a parent's state follow its counts. During its visits they are incomplete. */
@@ -574,6 +590,17 @@ export function publicStateOf(job: JobRow): FlowJobState {
   if (state === 'waiting' || state === 'suspending') return 'waiting-children'
   if (state === 'new' || state === 'ready') return job.children ? 'waiting-children' : 'queued'
   return state === 'queued' && job.atMs !== undefined ? 'scheduled' : state
+}
+
+/** A parent dies with its first failed child, while its other descendants keep running. */
+export function isDeadWithUnfinishedDescendants({ state, children }: JobRow): boolean {
+  if (state !== 'dead' || children === undefined) return false
+  return children.undoneCount > children.failedCount || children.unfinishedDeadCount !== undefined
+}
+
+/** Whether a job is in its parent's `unfinishedDeadCount`. The descendants of an optional one are being cancelled. */
+function isUnfinishedDead(job: JobRow): boolean {
+  return isDeadWithUnfinishedDescendants(job) && job.isOptional !== true
 }
 
 /** What a job means to its parent. */

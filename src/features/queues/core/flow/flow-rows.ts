@@ -90,6 +90,8 @@ export interface ChildrenState {
   undoneCount: number
   /** The required ones that are dead or cancelled. */
   failedCount: number
+  /** Those of the failed ones that are dead and have unfinished descendants. Absent if there are none. */
+  unfinishedDeadCount?: number | undefined
   /** The descendant whose failure was the last to arrive. */
   cause?: string | undefined
   /** The next child to visit. What a visit does depends on the parent's state at that time. */

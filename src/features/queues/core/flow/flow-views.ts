@@ -13,8 +13,8 @@ import {
 import { decodeEntry } from '../schedule/entry.ts'
 import { isInCurrentTopic } from '../schedule/receipts.ts'
 import { type FlowAccess } from './flow-access.ts'
-import { visibleJob } from './flow-changes.ts'
-import { publicStateOf } from './flow-graph.ts'
+import { denialToChangeFlow, visibleJob } from './flow-changes.ts'
+import { isDeadWithUnfinishedDescendants, publicStateOf } from './flow-graph.ts'
 import { groupOf, jobIdAt, refAt, refOf } from './flow-ids.ts'
 import { type JobRow, type RowSource } from './flow-rows.ts'
 
@@ -46,7 +46,10 @@ export class FlowViews {
     const { rows, access } = this.#source
     const own = refOf(query.queue, query.jobId)
     const ownJob = visibleJob(rows, own, query.queue)
-    const denial = access.toSee(ownJob?.topic ?? query.queue)
+    const topic = ownJob?.topic ?? query.queue
+    const denial = query.checksChange
+      ? (access.toWork(topic) ?? (ownJob && denialToChangeFlow(rows, access, own)))
+      : access.toSee(topic)
     if (denial !== undefined)
       return { error: { code: denial.code, message: denial.message }, children: [] }
     const flow = query.wantsRoot && ownJob && rows.get('g', groupOf(own))?.flow
@@ -73,6 +76,7 @@ export class FlowViews {
       undoneCount: job.children?.undoneCount ?? 0,
       failedCount: job.children?.failedCount ?? 0,
       ...(job.isOptional && { isOptional: true }),
+      ...(isDeadWithUnfinishedDescendants(job) && { hasUnfinishedDescendants: true }),
     }
     return isVisible ? Object.assign(view, this.#contentsOf(ref, job, contents)) : view
   }

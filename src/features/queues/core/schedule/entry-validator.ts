@@ -26,7 +26,7 @@ import { rejectMirrorWrite } from '../../../../cluster/metadata/core/image/read-
 import { batchHeaderBytes } from '../../../../protocol/core/record/batch-header.ts'
 import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
 import { schemaIdAt } from '../../../../protocol/core/record/schema-id.ts'
-import { clusterName, type RequestOperation } from '../../../../protocol/core/security/acl.ts'
+import { type RequestOperation } from '../../../../protocol/core/security/acl.ts'
 import { isInDoubt, isTicket, markInDoubt, type Entry, type Sender } from './entry.ts'
 import { type SchemaRequirements } from '../../../../log/partitions/core/schema-requirements.ts'
 
@@ -91,9 +91,8 @@ export class EntryValidator {
 
   /** Returns the client on whose behalf a request runs. Only a node may name another client than itself. */
   clientOf(caller: Sender, onBehalfOf: Sender | undefined): Sender {
-    const access = this.#context.authorizer?.accessOf(caller.principal, caller.peer)
-    const denial = access?.denial('cluster-action', { type: 'cluster', name: clusterName })
-    const { principal, peer } = denial === undefined ? (onBehalfOf ?? caller) : caller
+    const { principal, peer } =
+      this.#context.authorizer?.clientOf(caller, onBehalfOf) ?? onBehalfOf ?? caller
     return { principal, peer }
   }
 

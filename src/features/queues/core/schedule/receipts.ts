@@ -111,6 +111,8 @@ export function receiptOf(
 export interface OutcomeQuery {
   readonly topic: string
   readonly caller: Sender
+  /** The principal of the node that forwards the request. The records that it has forwarded are stored as its own. */
+  readonly via?: string
   readonly validator: EntryValidator
   readonly now: ClockStamp
   readonly read: (id: Offset) => Entry | undefined
@@ -124,8 +126,8 @@ export function outcomeOfEntry(id: Offset, query: OutcomeQuery): ScheduledOutcom
   const { topic, caller, validator, read } = query
   const entry = read(id)
   if (entry?.topic !== topic) return { state: 'unknown' }
-  if (entry.principal !== caller.principal && validator.authorize(caller, 'read', topic))
-    return { state: 'unknown' }
+  const isSender = entry.principal === caller.principal || entry.principal === query.via
+  if (!isSender && validator.authorize(caller, 'read', topic)) return { state: 'unknown' }
   if (entry.receipt?.outcome !== 'duplicate') return stateOf(entry, query)
   const { originalId } = entry.receipt
   return { ...stateOf(read(originalId), query), originalId }

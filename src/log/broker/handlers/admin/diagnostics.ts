@@ -4,6 +4,7 @@
  * Coordinators handle the requests about groups and transactions.
  */
 import { isInt32Count, nodeId, offset, type Offset } from '../../../../base/id.ts'
+import { type Apis } from '../../../../protocol/core/api/apis.ts'
 import {
   type ExplainRequest,
   type ExplainResponse,
@@ -48,11 +49,11 @@ const dutyOrder = Object.keys(dutyConditions)
 
 export async function explain(
   deps: HandlerDeps,
-  request: ExplainRequest,
+  request: Apis['explain']['request'],
   context: RequestContext,
 ): Promise<Outcome<ExplainResponse>> {
   const { type, name } = request
-  if (type === 'group') return deps.groups.explain(name, context)
+  if (type === 'group') return deps.groups.explain(name, context, request.onBehalfOf)
   if (type === 'transaction') return deps.transactions.explain(name, context)
   if (type === 'broker' && !isInt32Count(Number(name)))
     return reject('INVALID_REQUEST', 'The name of a broker is its node ID, such as 1.')

@@ -59,6 +59,42 @@ test('a deletion cancels the selected jobs, and spares one that has died since i
   expect(await queue.counts()).toMatchObject({ dead: 0, cancelled: 4 })
 })
 
+test.each([1, 3])(
+  'a deletion keeps the dead ancestors of an unfinished job, %i levels above it',
+  async (depth) => {
+    const [queue, slow] = [await on.open(), await on.open()]
+    const [topic, { deadLetters }] = [`${queue.name}.dead`, on.client.admin]
+    await using _worker = queue.work(() => {
+      throw new Error('no good')
+    })
+    let children = [queue.job('bad'), slow.job('healthy')]
+    for (let level = 1; level < depth; level++) children = [queue.job('parent', { children })]
+    const root = await queue.add('root', { children })
+    await on.until(queue, root.id, 'dead')
+    const states = async () => (await statesOf(queue, root.id)).map((state) => state.trim())
+    const ancestors = Array.from({ length: depth }, () => 'dead')
+    expect(await deadLetters.list(topic)).toMatchObject({
+      count: depth + 1,
+      undeletableCount: depth,
+    })
+    expect(await deadLetters.delete(topic, { validateOnly: true })).toBe(1)
+    expect(await states()).toEqual([...ancestors, 'dead', 'waiting'])
+    expect(await deadLetters.delete(topic, { ids: [root.id] })).toBe(0)
+    expect(await deadLetters.delete(topic)).toBe(1)
+    expect(await states()).toEqual([...ancestors, 'cancelled', 'waiting'])
+    expect(on.warnings.join()).toContain('sluice job cancel')
+
+    // The retried child dies again, after all its ancestors have waited for it.
+    await root.retry()
+    await on.until(queue, root.id, 'dead')
+    expect(await deadLetters.list(topic)).toMatchObject({ undeletableCount: depth })
+    await using _slow = slow.work(() => 'done')
+    await on.cluster.waitUntil(async () => (await states()).at(-1) === 'completed')
+    expect(await deadLetters.list(topic)).not.toHaveProperty('undeletableCount')
+    expect(await deadLetters.delete(topic)).toBe(depth + 1)
+  },
+)
+
 test('a list and the metric count every dead job of a wide flow, also after a restart', async () => {
   const queue = await on.open()
   const [topic, { deadLetters }] = [`${queue.name}.dead`, on.client.admin]

@@ -240,6 +240,17 @@ test('every call needs its ACLs on each queue of the flow', async () => {
       expect(await worker.client.admin.deadLetters.list('c.dead')).toMatchObject({ count: 1 })
       expect(await partial.client.admin.deadLetters.list('c.dead')).toMatchObject({ count: 0 })
       await expect(partial.p.retry(id)).rejects.toMatchObject(denied)
+      const { deadLetters } = partial.client.admin
+      for (const verb of ['retry', 'delete'] as const)
+        await expect(deadLetters[verb]('p.dead', { validateOnly: true })).rejects.toMatchObject(
+          denied,
+        )
+      const cluster = partial.client.connection()
+      const changes = [{ action: 'cancel', queue: 'p', jobId: id, run: 0 }]
+      const asWorker = { partition: 0, changes, onBehalfOf: { principal: 'User:worker', peer: '' } }
+      expect(
+        await cluster.request(1 as never, 'change-flows', asWorker as never, { timeoutMs: 1000 }),
+      ).toMatchObject({ value: { results: [{ isDone: false, error: denied }] } })
       isBroken = false
       await worker.p.retry(id)
       const blind = partial.p.work(async ({ children }) => Array.fromAsync(children.results('c')))

@@ -65,7 +65,12 @@ test.each(changing)('%s produces audit events for its changes', async (api) => {
     eventsOf(
       api,
       asAdministrative(api, request),
-      withItems(response, (item) => ({ ...item, error: undefined })),
+      withItems(response, (item) => ({
+        ...item,
+        error: undefined,
+        isDone: true,
+        isRepeated: undefined,
+      })),
     ),
   )
   expect(events.length).toBeGreaterThan(0)

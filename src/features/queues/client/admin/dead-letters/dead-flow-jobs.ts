@@ -20,13 +20,22 @@ export interface DeadFlowJob {
   readonly partition: number
 }
 
+export const undeletableAdvice =
+  'A dead job is kept while it has unfinished descendants. To cancel it with them: sluice job cancel QUEUE ID'
+
+/** Returns undefined unless `name` can be the dead-letter topic of a job queue. */
+export function queueOfDeadJobs(name: string): string | undefined {
+  const queue = name.slice(0, name.lastIndexOf('.'))
+  return deadJobsTopic(queue) === name ? queue : undefined
+}
+
 /** Yields nothing unless `name` can be the dead-letter topic of a job queue. */
 export async function* deadFlowJobs(
   { cluster, deadline }: FlowCall,
   name: string,
 ): AsyncGenerator<readonly DeadFlowJob[]> {
-  const queue = name.slice(0, name.lastIndexOf('.'))
-  if (deadJobsTopic(queue) !== name) return
+  const queue = queueOfDeadJobs(name)
+  if (queue === undefined) return
   const pages = flowClientOf(cluster).pages({ queue, state: 'dead' }, deadline)
   try {
     for await (const { partition, jobs } of pages) yield jobs.map((job) => ({ job, partition }))
@@ -37,6 +46,18 @@ export async function* deadFlowJobs(
       `The dead jobs in the flows of queue ${queue} are left out. To include them, grant Read on its topic and Describe on its group.`,
     )
   }
+}
+
+/** Rejects if the caller may not retry or cancel one of the jobs. */
+export async function authorizeDeadFlowJobs(
+  { cluster, deadline }: FlowCall,
+  jobs: readonly DeadFlowJob[],
+): Promise<void> {
+  const checks = jobs.map(async ({ job: { topic, jobId } }) => {
+    const query = { queue: queueOf(topic), jobId, valueBytesMax: 0, checksChange: true } as const
+    return flowClientOf(cluster).describe(query, deadline())
+  })
+  await Promise.all(checks)
 }
 
 /** Returns how many of the jobs are no longer dead. A change of one also reaches its ancestors or descendants. */
@@ -51,11 +72,14 @@ export async function changeDeadFlowJobs(
   })
   await Promise.allSettled(changes) // No change may still be on its way when the call rejects.
   const results = await Promise.all(changes)
-  const count = results.filter(({ isDone, state }) => isDone || state !== 'dead').length
+  const keptCount = results.filter(({ isDone, state }) => !isDone && state === 'dead').length
   // @warning waits: A dead job of a flow is not retried once its parent no longer waits for it. It is kept.
-  if (count < jobs.length)
+  if (keptCount > 0 && action === 'retry')
     cluster.ignored.warnAmbiguous(
       'Some jobs of flows stay dead, because their parent no longer waits for them, or another job has taken the uniqueId of their flow. Retry their parent, or delete them.',
     )
-  return count
+  // @warning waits: A dead job of a flow is not deleted while it has unfinished descendants. It is kept.
+  if (keptCount > 0 && action === 'cancel')
+    cluster.ignored.warnAmbiguous(`Some jobs of flows were not deleted. ${undeletableAdvice}`)
+  return jobs.length - keptCount
 }

@@ -7,7 +7,12 @@
 import { type ScheduledEntry, scheduleIdOf } from '../../../core/api/scheduled.ts'
 import { producerDefaults } from '../../../../../config/client-defaults.ts'
 import { type ClusterView } from '../../../../../client/cluster/cluster-view.ts'
-import { changeDeadFlowJobs, type DeadFlowJob, deadFlowJobs } from './dead-flow-jobs.ts'
+import {
+  authorizeDeadFlowJobs,
+  changeDeadFlowJobs,
+  type DeadFlowJob,
+  deadFlowJobs,
+} from './dead-flow-jobs.ts'
 import {
   type DeadLetterSelector,
   ListSnapshot,
@@ -67,6 +72,8 @@ export interface DeadLetter {
 export interface DeadLetterList {
   /** Number of matching records, regardless of `countMax`. */
   readonly count: number
+  /** The matching jobs of flows that `delete` skips, because they have unfinished descendants. Absent if there are none. */
+  readonly undeletableCount?: number
   /** Counts by reason, most frequent first. Reasons beyond the first 1000 are counted as `(other reasons)`. */
   readonly reasons: readonly { readonly reason: string; readonly count: number }[]
   /** The first `countMax` matching records. */
@@ -82,7 +89,7 @@ export interface DeadLetterList {
 export interface DeadLetterRetryOptions extends DeadLetterSelector, CallOptions {
   /** Writes the records to their original topics even if other groups, sinks or a table read those. Default false. */
   readonly allGroups?: boolean | undefined
-  /** Checks which groups would receive the selected records and counts them, and changes nothing. Default false. */
+  /** Checks the caller's ACLs and which groups would receive the selected records, counts them, and changes nothing. Default false. */
   readonly validateOnly?: boolean | undefined
 }
 
@@ -127,8 +134,8 @@ const pageBytesMax = 4 * 1024 * 1024
 /**
  * Manages dead-letter records. Available as `client.admin.deadLetters`. Every call accepts `signal` and a per-request
  * `timeoutMs`, requires read permission on the topic, and rejects with `SluiceError`. The dead-letter topic of a job
- * queue also stands for the dead jobs of its flows: `retry` retries them in their flows, and `delete` cancels them with
- * their descendants.
+ * queue also stands for the dead jobs of its flows: `retry` retries them in their flows, and `delete` cancels those
+ * that have no unfinished descendants.
  *
  * A topic counts as a dead-letter topic if its name ends in `.dead`, it has a `.settled` topic, or the first record read
  * from it is a dead-letter record.
@@ -158,13 +165,14 @@ export class DeadLetterAdmin {
     const { countMax = listedCountDefault } = options
     const counts = new Map<string, number>()
     const records: DeadLetter[] = []
-    let count = 0
+    let [count, undeletableCount] = [0, 0]
     const note = (found: FoundRecord): void => {
       const { letter: deadLetter } = found
       snapshot.add(deadLetter, sourceOf(found))
       const isKnown = counts.has(deadLetter.reason) || counts.size < reasonCountMax
       const reason = isKnown ? deadLetter.reason : '(other reasons)'
       counts.set(reason, (counts.get(reason) ?? 0) + 1)
+      if (found.type === 'flow' && found.job.hasUnfinishedDescendants) undeletableCount += 1
       if (count++ < countMax) records.push(deadLetter)
     }
     try {
@@ -179,7 +187,8 @@ export class DeadLetterAdmin {
     }
     const reasons = Array.from(counts, ([reason, each]) => ({ reason, count: each }))
     reasons.sort((left, right) => right.count - left.count)
-    return { count, reasons, records, snapshot: snapshot.toString() }
+    const undeletable = undeletableCount > 0 && { undeletableCount }
+    return { count, ...undeletable, reasons, records, snapshot: snapshot.toString() }
   }
 
   /**
@@ -206,9 +215,15 @@ export class DeadLetterAdmin {
 
   /**
    * Discards dead-letter records and resolves with their count. Records in a dead-letter topic remain in its log until
-   * retention deletes them, which it does only after a retry or this call.
+   * retention deletes them, which it does only after a retry or this call. A dead job of a flow is kept, with a warning,
+   * while it has unfinished descendants: `cancel` of its queue cancels it with them. With `validateOnly`, the call only
+   * checks the caller's ACLs and counts the records.
    */
-  async delete(topic: NamedTopic, options: DeadLetterSelector & CallOptions = {}): Promise<number> {
+  async delete(
+    topic: NamedTopic,
+    options: DeadLetterSelector &
+      CallOptions & { readonly validateOnly?: boolean | undefined } = {},
+  ): Promise<number> {
     return (await this.#change(nameOf(topic), 'cancel', options)).count
   }
 
@@ -239,7 +254,7 @@ export class DeadLetterAdmin {
         const chunk = matching.slice(0, leftCount)
         leftCount -= chunk.length
         if (validateOnly) {
-          count += chunk.length
+          count += await this.#validate(action, chunk, writers.router, options)
           continue
         }
         const ids = chunk.flatMap((found) => (found.type === 'scheduled' ? found.letter.id : []))
@@ -268,6 +283,28 @@ export class DeadLetterAdmin {
     } finally {
       await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
     }
+  }
+
+  /** Rejects if the caller lacks an ACL to change the records, and returns how many would be changed. */
+  async #validate(
+    action: 'retry' | 'cancel',
+    chunk: readonly FoundRecord[],
+    router: RetryRouter,
+    options: CallOptions,
+  ): Promise<number> {
+    const stored = chunk.filter((found) => found.type === 'topic')
+    const targets = new Set<string>()
+    if (action === 'retry')
+      for (const found of stored)
+        targets.add(await router.route({ ...found.letter, isUnique: isUnique(found.stored) }))
+    await stored[0]?.topic.authorizeChange(targets)
+    const deps = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    const inFlows = chunk.filter((found) => found.type === 'flow')
+    await authorizeDeadFlowJobs(deps, inFlows)
+    const kept = inFlows.filter(
+      ({ job }) => action === 'cancel' && job.hasUnfinishedDescendants === true,
+    )
+    return chunk.length - kept.length
   }
 
   /** After an authorization failure, rereads the records, because only they show which other topics the call needs. */

@@ -68,7 +68,8 @@ export class ListSnapshot {
 
   toString(): string {
     const entries = Array.from(this.#last, ([partition, last]) => [partition, ...last].join(':'))
-    return ['v1', ...entries].join(';')
+    // Partitions respond in any order, but equal snapshots must have equal strings.
+    return ['v1', ...entries.sort()].join(';')
   }
 }
 
@@ -88,7 +89,8 @@ export function selectorOf(
 ): (record: Candidate, source: RecordSource) => boolean {
   checkSelector(`deadLetters.${action}`, options, [
     ...optionNames,
-    ...(action === 'retry' ? ['allGroups', 'validateOnly'] : []),
+    ...(action === 'retry' ? ['allGroups'] : []),
+    ...(action === 'list' ? [] : ['validateOnly']),
   ])
   const { reason, exactReason, ids, snapshot, countMax = Infinity } = options
   for (const [name, value] of Object.entries<unknown>({ reason, exactReason, snapshot }))

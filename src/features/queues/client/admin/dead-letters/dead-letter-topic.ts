@@ -29,6 +29,7 @@ import { type ConsumedRecord } from '../../../../../client/consumer/consumed-rec
 import { errorOfRejection, SluiceError } from '../../../../../client/errors.ts'
 import {
   isAuthorizationError,
+  requirePermissions,
   type UsedResources,
 } from '../../../../../client/cluster/permissions.ts'
 import { type Producer } from '../../../../../client/producer/producer.ts'
@@ -139,16 +140,28 @@ export class DeadLetterTopic {
    */
   async prepare(): Promise<void> {
     if (this.#settledTopicExists) return
+    await this.#createSettled(false)
+    this.#settledTopicExists = true
+  }
+
+  /** Rejects unless the caller may write records to `targets`, and then mark them as handled. */
+  async authorizeChange(targets: Iterable<string>): Promise<void> {
+    const { cluster, deadline } = this.#deps
+    const sinks = [...targets, this.#settledName]
+    await requirePermissions(cluster, { sinks }, deadline().signal)
+    if (!this.#settledTopicExists) await this.#createSettled(true)
+  }
+
+  async #createSettled(validateOnly: boolean): Promise<void> {
     const topics = [{ name: this.#settledName, partitionCount: 1, configs: settledTopicConfigs }]
     const { cluster, deadline } = this.#deps
-    const request = { topics, validateOnly: false }
+    const request = { topics, validateOnly }
     const created = await requestAnyBroker(cluster, 'create-topics', request, {
       deadline: deadline(),
     })
     const error = created.topics[0]?.error
     if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS')
       throw errorOfRejection({ ok: false, ...error })
-    this.#settledTopicExists = true
   }
 
   /** Marks records as handled. They must be in the order in which they were read. */
