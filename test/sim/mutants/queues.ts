@@ -115,8 +115,8 @@ export const queueMutants: readonly Mutant[] = [
     ...jobs,
     name: 'jobs: a job that was cancelled in a long backoff runs when its retry is due',
     file: `${worker}/job-reporter.ts`,
-    find: "return state === 'cancelled' && originId",
-    replacement: 'return false && originId',
+    find: "return (seen.state === 'cancelled' || isLeftToFlow) &&",
+    replacement: 'return false &&',
   },
   {
     ...jobs,
