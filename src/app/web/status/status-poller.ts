@@ -196,7 +196,8 @@ export class StatusPoller {
       this.#last = status
       this.#polledBrokers = brokers
       this.#tookMs = this.#clock.nowMs() - status.atMs
-      if (before !== undefined) this.history.add(before.atMs, status.atMs, valuesOf(status))
+      if (before !== undefined)
+        this.history.add(before.atMs, status.atMs, valuesOf(status, new Set(this.history.names())))
       return status
     } finally {
       done.abort()
@@ -208,11 +209,10 @@ export class StatusPoller {
  * The history values of a poll, in priority order: cluster, topics, groups. Later series are dropped if the history is
  * full. An unknown value is NaN, and so is every sum that includes it.
  */
-function valuesOf({
-  topics,
-  groups,
-  unresponsiveBrokers,
-}: ClusterStatus): ReadonlyMap<string, number> {
+function valuesOf(
+  { topics, groups, unresponsiveBrokers }: ClusterStatus,
+  seriesNames: ReadonlySet<string>,
+): ReadonlyMap<string, number> {
   // A series of zeros gets no slot in the history, so use a tiny value to reserve the cluster-wide ones.
   const values = new Map([
     ['rate', Number.MIN_VALUE],
@@ -222,7 +222,9 @@ function valuesOf({
     values.set(name, (values.get(name) ?? 0) + value)
   }
   for (const { name: topic, rate = NaN } of topics.values()) {
-    add(seriesName('rate', { topic }), rate)
+    const name = seriesName('rate', { topic })
+    // Otherwise one failover would fill the history with idle topics. A later poll counts what was written meanwhile.
+    if (!Number.isNaN(rate) || seriesNames.has(name)) add(name, rate)
     if (!isInternalTopic(topic)) add('rate', rate)
   }
   for (const [group, polled] of groups)
