@@ -121,7 +121,7 @@ test('a reassignment to a broker that is down is listed, and can be cancelled', 
 
 test('invalid plans, unknown brokers and unknown topics are reported', async () => {
   const mistakes: readonly (readonly [readonly string[], string, number, RegExp])[] = [
-    [['apply', '-'], 'no plan', 2, /Stdin is not a valid plan\. Expected/],
+    [['apply', '-'], 'no plan', 2, /stdin is not a valid plan\. Expected/],
     [['apply', 'nowhere.json'], '', 1, /Cannot read nowhere\.json/],
     [
       ['apply', '-', '--topics', 'orders'],

@@ -71,15 +71,13 @@ function statusOf(code: string, name = ''): number {
   }
 }
 
-const openers = 'there|it|this|nothing|cannot|timed out|too|see|specify'
-const determiners = 'the|an?|no|not|its|another|every|only|after|invalid|unknown'
-const kinds = 'topic|group|broker|controller|job|queue|task|offset|producer|listener|cron'
+const pronouns = 'there|it|this|that|nothing|one|none'
 const verbs = 'is|has|was|does|already|must|cannot|needs|belongs|contains|would'
 /**
- * Matches a message that starts with an ordinary word. Any other first word may be a name, which a capital would change.
- * A word before a verb is a name too, as in "queue has no partition 3".
+ * Matches a message that starts with an ordinary word. A word before a verb or punctuation may be a name, which a capital
+ * would change, as in "orders has no partition 3".
  */
-const ordinaryStart = new RegExp(`^(${openers}|(${determiners}|${kinds})(?! (${verbs}) )) `)
+const ordinaryStart = new RegExp(`^((${pronouns}) |[a-z]+ (?!(${verbs}) ))`)
 
 /** Formats the message as a sentence. It starts with a capital or a name, and ends with a full stop or a command. */
 function sentence(cause: Error): string {

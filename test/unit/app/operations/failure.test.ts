@@ -18,6 +18,7 @@ test.each([
 test.each([
   ['there is no topic orders', 'There is no topic orders.'],
   ['topic orders does not exist', 'Topic orders does not exist.'],
+  ['reading orders-0 failed', 'Reading orders-0 failed.'],
   ['the client is closed', 'The client is closed.'],
   ['a record must be an object', 'A record must be an object.'],
   ['broker 1 is not responding', 'Broker 1 is not responding.'],
