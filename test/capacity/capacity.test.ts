@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { present } from '../../src/base/assert.ts'
+import { confirmationCapacities } from './confirmations.ts'
 import { countLimits } from './count-limits.ts'
 import { groupCapacities } from './groups.ts'
 import { otherLimits } from './other-limits.ts'
@@ -12,7 +13,13 @@ import { requestCapacities } from './requests.ts'
 import { sessionCapacities } from './sessions.ts'
 
 const limits = countLimits()
-const rows = [...sessionCapacities, ...requestCapacities, ...queueCapacities, ...groupCapacities]
+const rows = [
+  ...sessionCapacities,
+  ...requestCapacities,
+  ...queueCapacities,
+  ...groupCapacities,
+  ...confirmationCapacities,
+]
 
 test('every count limit has a row, or a reason to have none', () => {
   const found = new Set(limits.map(({ id }) => id))

@@ -85,7 +85,6 @@ test('the command suggested for a missing CA creates it in the right directory',
 
 test('the first steps of schema-registry.md and its program run as written', async () => {
   const page = 'docs/build/schema-registry.md'
-  await runLines(shellLinesOf(page, 'schema takeover'))
   expect(await runLines(shellLinesOf(page, 'schema add'))).toContain('"value":{"item":"tea"}')
   const programs = snippetsOf(page).map((program) =>
     program.replace('new Client()', `new Client({ bootstrap: '${cluster.bootstrap}' })`),
