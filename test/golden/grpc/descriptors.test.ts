@@ -1,4 +1,4 @@
-/** Programs that were generated from the .proto files of 0.5.0 (`released.txt`) must keep working. */
+/** Programs that were generated from the .proto files of the last release (`released.txt`) must keep working. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { brokenElements, descriptorsIn } from './descriptors.ts'
