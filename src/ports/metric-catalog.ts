@@ -174,7 +174,7 @@ export const metricCatalog = {
     'partition',
   ),
   kafka_consumergroup_current_offset: gauge(
-    'Committed offset of the consumer group. Exported by the group coordinator.',
+    'Committed offset of the consumer group, or -1 if a stopped group has none in the partition. Exported by the group coordinator.',
     'consumergroup',
     'topic',
     'partition',

@@ -27,6 +27,7 @@ import {
   decideDeleteGroups,
   decideDescribeGroups,
   decideListGroups,
+  isStopped,
 } from './core/group/group-admin.ts'
 import { GroupStateMachine, type RevisedState } from './core/group/group-state-machine.ts'
 import {
@@ -245,6 +246,14 @@ export class GroupCoordinator {
     const used = await read(countMax, (view, groupId) => !isAbandoned(view, groupId))
     const usedGroups = new Set(used.map(({ group }) => group))
     return [...used, ...all.filter(({ group }) => !usedGroups.has(group))].slice(0, countMax)
+  }
+
+  /** Like `positions`, for the groups whose consumers have all stopped. */
+  async stoppedPositions(
+    countMax: number,
+    timeoutMs: number,
+  ): Promise<readonly CommittedPosition[]> {
+    return [...(await this.positionsByShard(countMax, timeoutMs, isStopped)).values()].flat()
   }
 
   /** Returns, for each shard that responds, a value that changes with this part of its state and with its epoch. */

@@ -13,6 +13,7 @@ import {
   type ListGroupsResponse,
 } from '../../../../protocol/core/api/consumer-groups.ts'
 import { decided } from '../../../state-machine/core/state-machine.ts'
+import { lagsOnAllPartitions } from '../lag.ts'
 import { type PersistedClassicGroup, type PartitionOffset } from './group-state-machine.ts'
 import { type GroupRecord, type StoredClassicGroup } from './records.ts'
 import {
@@ -38,6 +39,12 @@ export function decideListGroups(
       return (states?.includes(state) ?? true) && (types?.includes(type) ?? true)
     })
   return decided([], { groups })
+}
+
+/** Whether the group's lag includes the partitions of its topics in which it has no offset. */
+export function isStopped(view: GroupsView, groupId: string): boolean {
+  if (hasMembers(view, groupId)) return false
+  return lagsOnAllPartitions({ ...listedGroup(view, groupId), members: [] })
 }
 
 function listedGroup({ groups, classic, rulesOf }: GroupsView, groupId: string): ListedGroup {
