@@ -135,6 +135,9 @@ export class UserAdmin {
       throw new SluiceError('INVALID_ARGUMENT', 'this client cannot hash passwords')
     const deadline = deadlineOf(clock, options, this.#timeoutMs)
     const { iterations = iterationsMin } = options
+    const problem = newUserProblem(name)
+    if (problem !== undefined && !(await this.list(options)).some((user) => user.name === name))
+      throw new SluiceError('INVALID_ARGUMENT', problem)
     const changes = await Promise.all(
       scramMechanisms.map(async (mechanism) => ({
         name,
@@ -183,4 +186,14 @@ export async function newCredential(
 
 function throwFirst(results: readonly { readonly error?: ItemError }[]): void {
   for (const { error } of results) throwItemError(error)
+}
+
+/** Says why a name would not be the one that the user types to log in. Users that already have such a name keep it. */
+export function newUserProblem(name: string): string | undefined {
+  if (name !== name.trim())
+    return `The name of a new user must not start or end with a space: '${name}'.`
+  const [, bare] = /^user:(.*)$/is.exec(name) ?? []
+  return bare === undefined
+    ? undefined
+    : `A user name has no prefix User:, which only the principal in an ACL has. Use ${bare} instead.`
 }

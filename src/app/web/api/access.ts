@@ -8,9 +8,10 @@ import { throwItemError } from '../../../client/cluster/lost-response.ts'
 import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { entityOf } from '../../../client/admin/quota-admin.ts'
+import { newUserProblem } from '../../../client/admin/security-admin.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { requirePermission } from '../status/visible-status.ts'
-import { requirePlainName, withoutResult, type Handlers, type PlannedChange } from './handlers.ts'
+import { withoutResult, type Handlers, type PlannedChange } from './handlers.ts'
 import { planConfigs, settingChanges } from './topics.ts'
 
 export const accessHandlers = {
@@ -22,7 +23,8 @@ export const accessHandlers = {
     await requirePermission(access, 'alter', 'cluster')
     const { users } = access.client().admin
     const { isKnown, target, configured } = await describeUser(access, name)
-    if (!isKnown) requireUserName(name)
+    const problem = isKnown ? undefined : newUserProblem(name)
+    if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
     return {
       summary: `${isKnown ? 'Changes the password of user' : 'Creates user'} ${name}.${configured ?? ''}`,
       command: commandLine('user set', [name]),
@@ -123,14 +125,6 @@ async function describeUser(
       ? ` The password of ${name} in the nodes' sasl.jaas.config stays valid.`
       : undefined
   return { isKnown, target: { isKnown, salts }, configured }
-}
-
-function requireUserName(name: string): void {
-  requirePlainName('user', name)
-  const [, bare] = /^user:(.*)$/is.exec(name) ?? []
-  if (bare === undefined) return
-  const message = `A user name has no prefix User:, which only the principal in an ACL has. Use ${bare} instead.`
-  throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
 function describeAcl({

@@ -8,7 +8,6 @@ import {
   type EndpointResponse,
   type EndpointRequest,
 } from '../../../protocol/http/core/endpoints.ts'
-import { SluiceError } from '../../../client/errors.ts'
 import { type ChangeView } from '../../../protocol/http/core/views.ts'
 import { type EncodedJson, type WebRequest } from '../../../protocol/http/routes.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -50,11 +49,4 @@ export function withoutResult(work: () => Promise<unknown>): PlannedChange['run'
     await work()
     return undefined
   }
-}
-
-/** Rejects the name of something new if a page would show it like another name. */
-export function requirePlainName(what: string, name: string): void {
-  if (name !== '' && name === name.trim()) return
-  const message = `The name of a new ${what} must not be empty, or start or end with a space: '${name}'.`
-  throw new SluiceError('INVALID_ARGUMENT', message)
 }

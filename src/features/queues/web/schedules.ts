@@ -35,7 +35,6 @@ import {
   type EndpointCall,
   type Handlers,
   type PlannedChange,
-  requirePlainName,
   withoutResult,
 } from '../../../app/web/api/handlers.ts'
 import { encodeFields } from '../../../app/web/api/produce.ts'
@@ -79,7 +78,7 @@ export const scheduleHandlers = {
   'PUT /topics/{topic}/schedules': async ({ access, name: topic, input }) => {
     const record = await recordOf(access, topic, input)
     const current = await currentOf(access, topic, input.name)
-    if (current.schedule === undefined) requirePlainName('schedule', input.name)
+    if (current.schedule === undefined) requirePlainName(input.name)
     return planUpsert(access, topic, { input, record, current, isEdit: false })
   },
 
@@ -372,4 +371,11 @@ function commandOf(
       [values].flat().map((each) => `${header}=${shown(each)}`),
     ),
   })
+}
+
+/** Rejects the name of a new schedule if a page would show it like another name. */
+function requirePlainName(name: string): void {
+  if (name !== '' && name === name.trim()) return
+  const message = `The name of a new schedule must not be empty, or start or end with a space: '${name}'.`
+  throw new SluiceError('INVALID_ARGUMENT', message)
 }

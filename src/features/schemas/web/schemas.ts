@@ -10,6 +10,7 @@ import {
 import {
   rejectIdInMode,
   rejectReadOnlyMode,
+  validateNewSubject,
   validateSubject,
 } from '../core/registry/registration.ts'
 import { isRegistryTopic } from '../core/schemas-topic.ts'
@@ -26,12 +27,7 @@ import { SluiceError } from '../../../client/errors.ts'
 import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
 import { requirePermission } from '../../../app/web/status/visible-status.ts'
 import { topicOf, unwrap } from '../../../app/web/visible-topics.ts'
-import {
-  type Handlers,
-  type PlannedChange,
-  requirePlainName,
-  withoutResult,
-} from '../../../app/web/api/handlers.ts'
+import { type Handlers, type PlannedChange, withoutResult } from '../../../app/web/api/handlers.ts'
 
 /** The equivalent CLI command includes a schema up to this length. A longer one is referred to as a file. */
 const inlineLengthMax = 2000
@@ -214,7 +210,7 @@ async function checkRegistration(
   }
   const latest = (await liveVersions(access, subject)).at(-1)
   const target = { latest, compatibility }
-  if (latest === undefined) requirePlainName('subject', subject)
+  if (latest === undefined) throwItemError(validateNewSubject(subject))
   else {
     const request = { subject, schema, normalize: false, withDeleted: false }
     const known = await access.request('look-up-schema', request)

@@ -414,3 +414,11 @@ test.each([{}, { group: 'g' }])(
     await records.return?.()
   },
 )
+
+test.each(['User:bob', 'bob ', ' bob'])('no user is created with the name %j', async (name) => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { users } = client.admin
+  await expect(users.set(name, 'secret')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  expect(await users.list()).toEqual([])
+})

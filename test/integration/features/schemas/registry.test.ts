@@ -303,3 +303,18 @@ test('while _schemas is a mirror topic the registry is read-only, and after prom
     expect(await schemas.register('a', recordOf('new'))).toMatchObject({ version: 3, id: 1003 })
   })
 })
+
+test('only an import creates a subject with a space at one end', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { schemas } = client.admin
+  const subject = 'pay-value '
+  await expect(schemas.register(subject, { text: '"int"' })).rejects.toMatchObject(
+    failing('INVALID_SUBJECT', 'start or end with a space'),
+  )
+  await schemas.configure({ mode: 'IMPORT' }, { subject })
+  const schema = { type: 'AVRO', text: '"int"', references: [] } as const
+  await requestBroker(client, 1, 'register-schema', { subject, schema, normalize: false, id: 5 })
+  await schemas.configure({ mode: 'READWRITE' }, { subject })
+  expect(await schemas.register(subject, { text: '"long"' })).toMatchObject({ version: 2 })
+})

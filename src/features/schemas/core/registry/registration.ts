@@ -55,6 +55,13 @@ export function validateSubject(subject: string): Rejection | undefined {
   return reject('INVALID_SUBJECT', `${quoted(subject)} is not a valid subject name: ${rule}.`)
 }
 
+/** A subject with a space at one end would look like another, and skip the compatibility check against it. */
+export function validateNewSubject(subject: string): Rejection | undefined {
+  if (subject === subject.trim()) return undefined
+  const rule = 'must not start or end with a space'
+  return reject('INVALID_SUBJECT', `The name of a new subject ${rule}: ${quoted(subject)}.`)
+}
+
 /** Resolves references to "latest" to version numbers. Rejects an oversized schema before it is parsed. */
 export function pinReferences(registry: Registry, schema: SchemaText): Outcome<SchemaText> {
   const invalid = (why: string): Rejection =>
@@ -171,6 +178,9 @@ export function validateRegistration(
   const { mode } = registry.settingsOf(subject)
   const mismatch = rejectIdInMode(mode, subject, requested.id)
   if (mismatch !== undefined) return mismatch
+  const isNew = mode !== 'IMPORT' && registry.versionsOf(subject).length === 0
+  const misnamed = isNew ? validateNewSubject(subject) : undefined
+  if (misnamed !== undefined) return misnamed
   const deleted = schema.references.find(
     (one) => registry.version(one.subject, one.version)?.isDeleted === true,
   )
