@@ -88,8 +88,10 @@ test('a flow is shown and changed only with ACLs on its queues', async () => {
     for (const endpoint of [retry, remove] as const)
       for (const options of [all, { ...all, dryRun: true } as const])
         await expect(api.call(endpoint, options)).rejects.toThrow(denied)
-    await expect(api.call('POST /topics/{topic}/jobs/cancel', job)).rejects.toThrow(denied)
-    await expect(api.call('POST /topics/{topic}/jobs/retry', job)).rejects.toThrow(denied)
+    for (const options of [job, { ...job, dryRun: true } as const]) {
+      await expect(api.call('POST /topics/{topic}/jobs/cancel', options)).rejects.toThrow(denied)
+      await expect(api.call('POST /topics/{topic}/jobs/retry', options)).rejects.toThrow(denied)
+    }
   }
   expect(await books.flow(id)).toMatchObject([{ state: 'dead' }, { state: 'dead' }])
   const [api] = await apisOf('ann', ['read', 'topic', 'pages'], ['read', 'group', 'pages'])

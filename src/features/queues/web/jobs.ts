@@ -88,8 +88,10 @@ export const jobHandlers = {
       )
     if (state !== 'scheduled' && state !== 'retrying' && state !== 'dead') throw notRetried(state)
     if (state === 'dead' && !isInFlow) await requirePermission(access, 'write', 'topic', [level])
-    if (isDryRun && state === 'dead')
-      await queues.retryJob(topic, id, { group, allGroups, validateOnly: true })
+    if (isDryRun) {
+      const preview = await queues.retryJob(topic, id, { group, allGroups, validateOnly: true })
+      if (!preview.isRetried) throw notRetried(preview.state)
+    }
     if (state === 'scheduled' && (await flowOf(access, topic, { group, id })) === undefined)
       await requireScheduledChange(access, level, 'retry')
     return {
@@ -107,7 +109,7 @@ export const jobHandlers = {
     }
   },
 
-  'POST /topics/{topic}/jobs/cancel': async ({ access, name: topic, input }) => {
+  'POST /topics/{topic}/jobs/cancel': async ({ access, name: topic, input, isDryRun }) => {
     const { group } = input
     await requirePermission(access, 'read', 'group', [group])
     const job = await jobOf(access, topic, input)
@@ -118,6 +120,8 @@ export const jobHandlers = {
     if (state === 'completed' || (state === 'dead' && !isInFlow)) throw ended(state)
     if (state === 'scheduled' && !isInFlow)
       await requireScheduledChange(access, job.topic, 'cancel')
+    const { queues } = access.client().admin
+    if (isDryRun && isInFlow) await queues.cancelJob(topic, id, { group, validateOnly: true })
     const effects: Partial<Record<typeof state, string>> = {
       scheduled: ' No group will receive it.',
       running: ' Its handler is signaled to stop, and may still finish.',
@@ -127,7 +131,7 @@ export const jobHandlers = {
       command: commandLine('job cancel', [topic, id], { group }),
       target: targetOf(job, group),
       run: withoutResult(async () => {
-        const done = await access.client().admin.queues.cancelJob(topic, id, { group })
+        const done = await queues.cancelJob(topic, id, { group })
         if (!done.isCancelled) throw ended(done.state)
       }),
     }

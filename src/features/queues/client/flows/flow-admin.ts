@@ -122,6 +122,12 @@ export class FlowAdmin {
     return (await this.#client.change(change, deadline)).isDone
   }
 
+  /** Rejects as a cancellation or retry would for a missing ACL. */
+  async checkChange(query: FlowJobQuery): Promise<{ readonly isRestartable: boolean }> {
+    const found = await this.#describe(query, { checksChange: true })
+    return { isRestartable: found?.isRestartable === true }
+  }
+
   async count(
     query: Omit<FlowJobQuery, 'id'>,
   ): Promise<Readonly<Record<'waiting' | 'dead' | 'cancelled', number>>> {

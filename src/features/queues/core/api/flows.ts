@@ -281,6 +281,8 @@ const flowFound = shape({
   job: optional(flowJobView),
   /** The requested children, or a non-empty prefix of them. */
   children: list(flowJobView),
+  /** For `checksChange`: the job is dead, and a retry would run it again. */
+  isRestartable: optional(trueOrAbsent),
 })
 export type FlowFound = Value<typeof flowFound>
 

@@ -106,17 +106,23 @@ function supersede({ table }: FlowGraph, ref: string, job: JobRow, run: number):
 
 function retry(graph: FlowGraph, ref: string, job: JobRow): boolean {
   if (job.state === 'queued') return graph.endDelay(ref, job)
-  if (job.state !== 'dead' || !isAwaited(graph, ref, job)) return false
-  // The retry of any job makes the root unfinished again.
-  if (graph.table.get('j', refAt(graph.flowOf(ref), 0))?.isSuperseded === true) return false
+  if (!isRestartable(graph.table, ref, job)) return false
   graph.start(ref, job)
   return true
 }
 
+/** Whether a job is dead, and a retry would run it again. */
+export function isRestartable(rows: RowSource, ref: string, job: JobRow): boolean {
+  if (job.state !== 'dead' || !isAwaited(rows, ref, job)) return false
+  // The retry of any job makes the root unfinished again.
+  const root = refAt(rows.get('g', groupOf(ref))?.flow ?? '', 0)
+  return rows.get('j', root)?.isSuperseded !== true
+}
+
 /** Whether every ancestor of a job still waits for it, or would once the job is restarted. */
-function isAwaited({ table }: FlowGraph, first: string, firstJob: JobRow): boolean {
+function isAwaited(rows: RowSource, first: string, firstJob: JobRow): boolean {
   for (let [ref, job] = [first, firstJob]; job.parent !== undefined;) {
-    const parent = table.get('j', job.parent)
+    const parent = rows.get('j', job.parent)
     if (parent?.children === undefined || !isInLastStep(ref, parent)) return false
     const isRevivable = parent.state === 'dead' && parent.isOptional !== true
     if (parent.state !== 'waiting' && !isRevivable) return false

@@ -13,7 +13,7 @@ import {
 import { decodeEntry } from '../schedule/entry.ts'
 import { isInCurrentTopic } from '../schedule/receipts.ts'
 import { type FlowAccess } from './flow-access.ts'
-import { denialToChangeFlow, visibleJob } from './flow-changes.ts'
+import { denialToChangeFlow, isRestartable, visibleJob } from './flow-changes.ts'
 import { isDeadWithUnfinishedDescendants, publicStateOf } from './flow-graph.ts'
 import { groupOf, jobIdAt, refAt, refOf } from './flow-ids.ts'
 import { type JobRow, type RowSource } from './flow-rows.ts'
@@ -58,7 +58,10 @@ export class FlowViews {
     if (job === undefined) return { children: [] }
     const isVisible = access.toSee(job.topic) === undefined
     const view = this.viewOf(ref, job, query)
-    return { job: view, children: isVisible ? this.#page(job, query) : [] }
+    const found = { job: view, children: isVisible ? this.#page(job, query) : [] }
+    return query.checksChange && isRestartable(rows, ref, job)
+      ? { ...found, isRestartable: true }
+      : found
   }
 
   viewOf(ref: string, job: JobRow, contents: Contents): FlowJobView {

@@ -72,12 +72,26 @@ describe.each([
 
   test('stays dead once another job has taken its uniqueId, also if its child is retried', async () => {
     const { queue, children, id, isTaken } = await waiting({ uniqueId: 'k' })
+    const { queues } = on.client.admin
+    const dryRun = { group: queue.name, validateOnly: true }
     await runChildren(children, fail)
+    expect(await queues.cancelJob(queue.name, id, dryRun)).toEqual({
+      isCancelled: true,
+      state: 'dead',
+    })
+    expect(await queues.retryJob(queue.name, id, dryRun)).toEqual({
+      isRetried: true,
+      state: 'dead',
+    })
     expect(await queue.retry(id)).toEqual({ isRetried: true, state: 'dead' })
     expect(await isTaken()).toBe(true)
     await runChildren(children, fail)
     expect(await isTaken()).toBe(false)
     const [child] = await children.list('dead')
+    expect(await queues.retryJob(queue.name, id, dryRun)).toEqual({
+      isRetried: false,
+      state: 'dead',
+    })
     expect(await queue.retry(id)).toEqual({ isRetried: false, state: 'dead' })
     expect(await children.retry(child?.id ?? '')).toEqual({ isRetried: false, state: 'dead' })
     expect(await queue.counts()).toMatchObject({ waiting: 1, dead: 1 })

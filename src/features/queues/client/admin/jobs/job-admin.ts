@@ -48,7 +48,7 @@ import { retryJob } from './retry-job.ts'
 /** The options of the calls about one job, besides `group`. */
 const optionNames: Readonly<Record<string, readonly string[]>> = {
   getJob: ['wholeRecord'],
-  cancelJob: ['allowNewGroup', 'releaseDeduplicationId'],
+  cancelJob: ['allowNewGroup', 'releaseDeduplicationId', 'validateOnly'],
   retryJob: ['deadLetter', 'retryTopic', 'allGroups', 'validateOnly'],
 }
 /** A caller polls at a fifth of the time that it has waited, within these limits. */
@@ -103,6 +103,7 @@ export class JobAdmin {
     if (query === undefined) return { isCancelled: false, state: undefined }
     const sinceMs = this.#deps.cluster.ports.clock.nowMs()
     let job = await this.#finder.find(query)
+    if (isValidateOnly(options)) return this.#previewCancel(job, query)
     while (job?.type === 'delayed') {
       const { state } = job.outcome
       if (state === 'dead') return { isCancelled: false, state }
@@ -140,8 +141,11 @@ export class JobAdmin {
     const state = job && (await this.#infoOf(job, query))?.state
     const isRetriable = state === 'scheduled' || state === 'retrying' || state === 'dead'
     const writesRecord = state === undefined || (state === 'dead' && job?.type === 'logged')
-    if (isValidateOnly(options) && (job?.type === 'flow' || !writesRecord))
-      return { isRetried: isRetriable, state }
+    if (isValidateOnly(options) && job?.type === 'flow') {
+      const { isRestartable } = await this.flows.checkChange({ ...query, id: job.id })
+      return { isRetried: state === 'dead' ? isRestartable : isRetriable, state }
+    }
+    if (isValidateOnly(options) && !writesRecord) return { isRetried: isRetriable, state }
     if (job?.type === 'flow')
       return { isRetried: await this.#retryInFlow(job, state, query), state }
     const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
@@ -212,6 +216,16 @@ export class JobAdmin {
     if (query === undefined) return undefined
     const job = await this.#finder.find(query)
     return job?.type === 'flow' ? this.flows.outline({ ...query, id: job.id }) : undefined
+  }
+
+  async #previewCancel(
+    job: Awaited<ReturnType<JobFinder['find']>>,
+    query: JobQuery,
+  ): Promise<CancelledJob> {
+    const state = job && (await this.#infoOf(job, query))?.state
+    if (job?.type === 'flow') await this.flows.checkChange({ ...query, id: job.id })
+    const hasEnded = state === 'completed' || (state === 'dead' && job?.type !== 'flow')
+    return { isCancelled: state !== undefined && !hasEnded, state }
   }
 
   /** The backoff of a ticket ends like that of any record. */

@@ -104,6 +104,8 @@ export interface CancelJobOptions extends JobOptions {
   readonly allowNewGroup?: boolean | undefined
   /** Whether the deduplication window of a delivered job ends. Default: only if no other share group reads the topic. */
   readonly releaseDeduplicationId?: boolean | undefined
+  /** Reports whether the job can be cancelled, checks the ACLs on the queues of its flow, and changes nothing. Default false. */
+  readonly validateOnly?: boolean | undefined
 }
 
 /** Options of `queues.listJobs`. */
@@ -132,7 +134,7 @@ export interface RetryJobOptions extends JobOptions {
   readonly retryTopic?: NamedTopic | undefined
   /** Retries a dead job even if other groups, sinks or a table read its topic, and receive it again. Default false. */
   readonly allGroups?: boolean | undefined
-  /** Checks that a dead job's record exists and would reach no other group, and changes nothing. Default false. */
+  /** Checks that a dead job can run again and would reach no other group, and changes nothing. Default false. */
   readonly validateOnly?: boolean | undefined
 }
 
