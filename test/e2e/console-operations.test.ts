@@ -127,7 +127,7 @@ describe.runIf(hasBrowser)('on three nodes', () => {
 
     isFixed = true
     await openPage(page, '#/queues/hooks/hooks?state=dead')
-    await confirm(button('Retry all'), '130 dead-letter records')
+    await confirm(button('Retry all'), '130 dead-letter records of group hooks')
     await expect
       .poll(async () => hooks.counts(), polling)
       .toMatchObject({ dead: 0, completed: 130 })

@@ -33,6 +33,7 @@ const deadLetterSelector = {
   reason: described('Selects the dead-letter records whose reason contains this string.', text),
   exactReason: described('Selects the dead-letter records with exactly this reason.', text),
   all: described('Selects all dead-letter records.', flag),
+  group: described('Limits the selection to the records on which this group has failed.', text),
   snapshot,
 }
 
@@ -44,7 +45,10 @@ export const queueEndpoints = {
       {},
       {
         topic: described('Only the dead-letter topics of the queue in this topic.', text),
-        group: described('The share group of that queue. Default: the name of the topic.', text),
+        group: described(
+          'The share group of that queue, whose records are counted. Default: the name of the topic.',
+          text,
+        ),
       },
     ),
     list(deadLetterTopicRow),

@@ -25,6 +25,7 @@ import { isJobId } from '../../../protocol/core/record/job-id-header.ts'
 interface SelectionOptions {
   readonly reason?: string
   readonly exactReason?: string
+  readonly group?: string
   readonly all?: boolean
   readonly allGroups?: boolean
   readonly yes?: boolean
@@ -36,6 +37,7 @@ interface Selection {
   readonly ids: readonly string[] | undefined
   readonly reason: string | undefined
   readonly exactReason?: string | undefined
+  readonly group?: string | undefined
 }
 
 const help = `
@@ -57,6 +59,7 @@ export function addCommand(program: Command): void {
     .description('Count the dead-letter records of a topic by reason, and list the oldest')
     .option('--reason <text>', 'only records whose reason contains this text')
     .option('--exact-reason <text>', 'only records with exactly this reason')
+    .option('--group <group>', 'only records on which this group has failed')
     .option('--max <n>', 'maximum number of rows in each table', '20')
     .action(list)
   withSelection(dlq.command('retry <topic> [ids...]'))
@@ -74,25 +77,26 @@ function withSelection(command: Command): Command {
     .option('--reason <text>', 'select the dead-letter records whose reason contains this text')
     .option('--exact-reason <text>', 'select the dead-letter records with exactly this reason')
     .option('--all', 'select all dead-letter records')
+    .option('--group <group>', 'limit the selection to the records on which this group has failed')
 }
 
 async function list(
   topic: string,
-  { reason, exactReason, max }: SelectionOptions & { readonly max: string },
+  { reason, exactReason, group, max }: SelectionOptions & { readonly max: string },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
   const countMax = parseInteger(max, { what: '--max', max: scheduledCountMax })
   const dead = await withClientWarnIfStale(shell, async (client) => {
     const found = await withMissingAcls(client, { topics: [topic] }, async () =>
-      readableDeadLetters(client, topic, { reason, exactReason, countMax }),
+      readableDeadLetters(client, topic, { reason, exactReason, group, countMax }),
     )
     if (found.count === 0) await requireTopic(client, topic)
     return found
   })
   if (shell.options.json)
     shell.printResult({ topic, ...dead, records: dead.records.map(recordJson) }, '')
-  else await printDeadLetters(shell, { topic, reason, exactReason, countMax }, dead)
+  else await printDeadLetters(shell, { topic, reason, exactReason, group, countMax }, dead)
 }
 
 /** Lists dead-letter records, and decodes those that have a schema. */
@@ -108,7 +112,13 @@ async function readableDeadLetters(
 
 async function printDeadLetters(
   shell: Shell,
-  { topic, reason, exactReason, countMax }: Omit<Selection, 'ids'> & { readonly countMax: number },
+  {
+    topic,
+    reason,
+    exactReason,
+    group,
+    countMax,
+  }: Omit<Selection, 'ids'> & { readonly countMax: number },
   { count, reasons, records }: DeadLetterList,
 ): Promise<void> {
   shell.printResult({}, `${topic} has ${counted(count, 'dead-letter record')}.`)
@@ -132,6 +142,7 @@ async function printDeadLetters(
   const retrying = commandLine('dlq retry', [topic], {
     reason,
     'exact-reason': exactReason,
+    group,
     all: (reason ?? exactReason) === undefined,
   })
   shell.note(`To retry them: ${retrying}`)
@@ -146,11 +157,12 @@ async function retry(
   const shell = Shell.of(command)
   const selection = selectionOf(topic, givenIds, options)
   const { count, incompleteCount } = await withTopicAdmin(shell, topic, async (admin) => {
-    const { ids, reason, exactReason } = selection
+    const { ids, reason, exactReason, group } = selection
     return admin.deadLetters.retry(topic, {
       ids,
       reason,
       exactReason,
+      group,
       allGroups: options.allGroups,
     })
   })
@@ -171,12 +183,20 @@ async function remove(
   const shell = Shell.of(command)
   const selection = selectionOf(topic, givenIds, options)
   const { count, keptCount } = await withTopicAdmin(shell, topic, async (admin) => {
-    const { ids, reason, exactReason } = selection
+    const { ids, reason, exactReason, group } = selection
     const isConfirmed = ids !== undefined || options.yes === true
     const snapshot = isConfirmed ? undefined : await confirmDeletion(admin, selection)
-    const deleted = await admin.deadLetters.delete(topic, { ids, reason, exactReason, snapshot })
+    const deleted = await admin.deadLetters.delete(topic, {
+      ids,
+      reason,
+      exactReason,
+      group,
+      snapshot,
+    })
     const isShort = deleted < (ids?.length ?? 0)
-    const left = isShort ? await admin.deadLetters.list(topic, { ids, countMax: 0 }) : undefined
+    const left = isShort
+      ? await admin.deadLetters.list(topic, { ids, group, countMax: 0 })
+      : undefined
     return { count: deleted, keptCount: left?.undeletableCount ?? 0 }
   })
   shell.printResult({ topic, count }, `${counted(count, 'record')} deleted.`)
@@ -202,7 +222,7 @@ export async function withTopicAdmin<T>(
 function selectionOf(
   topic: string,
   ids: readonly string[],
-  { reason, exactReason, all }: SelectionOptions,
+  { reason, exactReason, group, all }: SelectionOptions,
 ): Selection {
   const selectors = [
     ids.length > 0,
@@ -215,7 +235,13 @@ function selectionOf(
       'Select the records in exactly one way: by IDs, --reason TEXT, --exact-reason TEXT or --all.'
     throw new CommandError('USAGE', message)
   }
-  return { topic, ids: ids.length > 0 ? checkedIds(topic, ids) : undefined, reason, exactReason }
+  return {
+    topic,
+    ids: ids.length > 0 ? checkedIds(topic, ids) : undefined,
+    reason,
+    exactReason,
+    group,
+  }
 }
 
 /** The IDs without duplicates. Throws for a malformed ID. */
@@ -241,7 +267,7 @@ export function requireAllFound(
  */
 async function confirmDeletion(
   admin: Admin,
-  { topic, reason, exactReason }: Selection,
+  { topic, reason, exactReason, group }: Selection,
 ): Promise<string> {
   const {
     count,
@@ -250,6 +276,7 @@ async function confirmDeletion(
   } = await admin.deadLetters.list(topic, {
     reason,
     exactReason,
+    group,
     countMax: 0,
   })
   if (count === 0) return snapshot

@@ -149,7 +149,7 @@ export function RetryAll({ topic, group }: QueueName): VNode {
               <span class="actions">
                 <RecordActions
                   name={row.topic}
-                  input={{ all: true }}
+                  input={{ all: true, group }}
                   labels={['Retry all', 'Delete all']}
                 />
               </span>
@@ -255,7 +255,14 @@ export function Queue({ name }: { readonly name: string }): VNode {
         <>
           {dead.count > 0 && <DeadLetters name={name} dead={dead} />}
           {waiting.count > 0 && (
-            <Section title={counted(waiting.count, 'scheduled record')}>
+            <Section
+              title={counted(waiting.count, 'scheduled record')}
+              aside={
+                waiting.count > waiting.records.length && (
+                  <span class="dim">First {waiting.records.length} shown</span>
+                )
+              }
+            >
               <Table
                 label="Scheduled records"
                 rows={waiting.records}
@@ -290,13 +297,7 @@ export function Queue({ name }: { readonly name: string }): VNode {
                   {
                     head: '',
                     is: 'buttons',
-                    cell: ({ scheduleId: id }) => (
-                      <RecordActions
-                        name={name}
-                        input={{ id }}
-                        labels={['Deliver now', 'Cancel delivery']}
-                      />
-                    ),
+                    cell: ({ scheduleId: id }) => <ScheduledActions name={name} id={id} />,
                   },
                 ]}
               />
@@ -419,6 +420,29 @@ function reasonColumns(
         ),
     },
   ]
+}
+
+/** A scheduled record reaches every group, so its delivery has no audience to choose. */
+function ScheduledActions({ name, id }: { readonly name: string; readonly id: string }): VNode {
+  const request = (): { readonly name: string; readonly input: { readonly id: string } } => ({
+    name,
+    input: { id },
+  })
+  return (
+    <>
+      <ChangeButton
+        title="Deliver now"
+        endpoint="POST /topics/{topic}/queue/retry"
+        request={request}
+      />
+      <ChangeButton
+        isDangerous
+        title="Cancel delivery"
+        endpoint="POST /topics/{topic}/queue/delete"
+        request={request}
+      />
+    </>
+  )
 }
 
 function RecordActions(props: {

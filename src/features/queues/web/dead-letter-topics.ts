@@ -23,7 +23,7 @@ const concurrencyMax = 4
 const customaryName = /(^|[._-])(dead|dead[._-]?letters?|dlq|dlt)([._-]|$)/i
 
 export const deadLetterTopicHandlers = {
-  'GET /dead-letters': async ({ access, input: { topic: queue, group } }) => {
+  'GET /dead-letters': async ({ access, input: { topic: queue, group = queue } }) => {
     const status = await VisibleStatus.of(access)
     const ownership = status.ownership()
     const names = new Set(status.cluster.topics.map(({ name }) => name))
@@ -40,19 +40,22 @@ export const deadLetterTopicHandlers = {
         ? isCertain(name) || (roleOf(name) === undefined && customaryName.test(name))
         : isOfQueue(name, queue, group),
     )
+    // Several groups can share a dead-letter topic.
+    const counted = queue === undefined ? undefined : group
     const lengths = await lengthsOf(access, candidates)
     const signal = AbortSignal.timeout(countTimeoutMs)
     const rows = await mapBounded(concurrencyMax, candidates, async ({ id, name }) => {
       const recordCount = lengths.get(id) ?? null
       const read = [name, settledTopic(name)].filter((each) => names.has(each))
-      const flowCount = await deadFlowJobCountOf(access, name, signal)
+      const hasFlows = counted === undefined || counted === queueOfDeadJobs(name)
+      const flowCount = hasFlows ? await deadFlowJobCountOf(access, name, signal) : 0
       const countMax = recordCount === null || flowCount === null ? null : recordCount + flowCount
       const isCountable = countMax !== null && countMax <= countedLengthMax
       const count =
         recordCount === 0
           ? (flowCount ?? undefined)
           : isCountable
-            ? await countOf(access, read, signal)
+            ? await countOf(access, read, { group: counted, signal })
             : undefined
       return { topic: name, count: count ?? countMax, isExact: count !== undefined }
     })
@@ -104,7 +107,7 @@ async function deadFlowJobCountOf(
 async function countOf(
   access: ClusterAccess,
   topics: readonly string[],
-  signal: AbortSignal,
+  { group, signal }: { readonly group: string | undefined; readonly signal: AbortSignal },
 ): Promise<number | undefined> {
   const client = access.client()
   const [topic = ''] = topics
@@ -112,7 +115,7 @@ async function countOf(
     // Unlike a denied request, this check is not audited, which matters to a page that polls.
     if ((await missingPermissions(client.connection(), { topics }, signal)) !== undefined)
       return undefined
-    return (await client.admin.deadLetters.list(topic, { countMax: 0, signal })).count
+    return (await client.admin.deadLetters.list(topic, { group, countMax: 0, signal })).count
   } catch (cause) {
     if (signal.aborted || cause instanceof SluiceError) return undefined
     throw cause

@@ -107,20 +107,20 @@ async function planDeadLetterChange(
     isDryRun,
   }: Omit<EndpointCall<'POST /topics/{topic}/queue/retry'>, 'request'>,
 ): Promise<PlannedChange> {
-  const { id, reason, exactReason, all = false, allGroups = false } = requested
+  const { id, reason, exactReason, group, all = false, allGroups = false } = requested
   const given = [id, reason, exactReason].filter((each) => each !== undefined)
   if (given.length + Number(all) !== 1 || reason === '') {
     const message = 'Select the records in exactly one way: by id, reason, exactReason or all.'
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   const { deadLetters } = access.client().admin
-  const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
+  const selection = { reason, exactReason, group, ids: id === undefined ? undefined : [id] }
   const listed = await listDeadLetters(access, name, { ...selection, snapshot: requested.snapshot })
   const { count, records, snapshot } = listed
   const choice = { ...selection, snapshot }
-  const flags = { reason, 'exact-reason': exactReason, all, 'all-groups': allGroups }
+  const flags = { reason, 'exact-reason': exactReason, group, all, 'all-groups': allGroups }
   const command = commandLine(`dlq ${verb}`, [name, ...(choice.ids ?? [])], flags)
-  if (count === 0 && id?.includes('-') === true)
+  if (count === 0 && group === undefined && id?.includes('-') === true)
     return planScheduledChange(access, verb === 'retry' ? verb : 'cancel', { topic: name, id })
   if (count === 0)
     throw new SluiceError('RESOURCE_NOT_FOUND', `Topic ${name} has no matching dead-letter record.`)
@@ -135,7 +135,7 @@ async function planDeadLetterChange(
       { ...choice, ...(allGroups && verb === 'retry' && { allGroups }) },
     )
   const origins = [...new Set(records.map(({ topic }) => topic))].join(', ')
-  const which = counted(count - keptCount, 'dead-letter record')
+  const which = `${counted(count - keptCount, 'dead-letter record')}${group === undefined ? '' : ` of group ${group}`}`
   return {
     summary:
       verb === 'retry'

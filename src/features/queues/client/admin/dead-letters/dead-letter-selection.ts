@@ -12,6 +12,8 @@ export interface DeadLetterSelector {
   readonly reason?: string | undefined
   /** Records with exactly this reason, as in `reasons` of a list. */
   readonly exactReason?: string | undefined
+  /** Records on which this group has failed. */
+  readonly group?: string | undefined
   /** Records whose `id` or `jobId` is one of these. */
   readonly ids?: readonly string[] | undefined
   /** The `snapshot` of an earlier list. Records that were dead-lettered after that list are not selected. */
@@ -28,6 +30,7 @@ interface Candidate {
   readonly id: string
   readonly jobId?: string
   readonly reason: string
+  readonly group?: string | undefined
   readonly atMs: number
 }
 
@@ -37,7 +40,7 @@ export type RecordSource = string | number | undefined
 /** Records are listed partition by partition, each in ascending order of `[time, offset]`. */
 type Position = readonly [timeMs: number, offset: number]
 
-const optionNames = ['reason', 'exactReason', 'ids', 'snapshot', 'countMax']
+const optionNames = ['reason', 'exactReason', 'group', 'ids', 'snapshot', 'countMax']
 const snapshotPattern = /^v1(;[\w-]*[-@]\d+:\d+:\d+)*$/
 
 /** Remembers the last listed record of each partition. */
@@ -92,8 +95,8 @@ export function selectorOf(
     ...(action === 'retry' ? ['allGroups'] : []),
     ...(action === 'list' ? [] : ['validateOnly']),
   ])
-  const { reason, exactReason, ids, snapshot, countMax = Infinity } = options
-  for (const [name, value] of Object.entries<unknown>({ reason, exactReason, snapshot }))
+  const { reason, exactReason, group, ids, snapshot, countMax = Infinity } = options
+  for (const [name, value] of Object.entries<unknown>({ reason, exactReason, group, snapshot }))
     if (value !== undefined && typeof value !== 'string') throw invalid(`${name} must be a string`)
   if (reason === '' && action !== 'list')
     throw invalid(`an empty reason matches every record: omit reason to ${action} all of them`)
@@ -106,6 +109,7 @@ export function selectorOf(
   return (record, source) =>
     record.reason.includes(reason ?? '') &&
     record.reason === (exactReason ?? record.reason) &&
+    (group === undefined || record.group === group) &&
     (chosen === undefined || chosen.has(record.id) || chosen.has(record.jobId ?? record.id)) &&
     (listed?.includes(record, source) ?? true)
 }
