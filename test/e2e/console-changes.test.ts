@@ -196,4 +196,63 @@ describe.runIf(hasBrowser)('with TLS and a login', () => {
       { offset: 1 },
     ])
   })
+
+  test('a login between a lost response and its repeat writes no duplicate', async () => {
+    await client.admin.createTopic('relogin', { partitions: 1 })
+    await waitForTopic(client, 'relogin')
+    await open('topics/relogin', 'Produce')
+    await dialog.getByLabel('Value', { exact: true }).fill('once')
+    await page.route(
+      /previewId/,
+      async (route) => {
+        await route.fetch()
+        await route.abort()
+      },
+      { times: 1 },
+    )
+    await submit()
+    await dialog.getByText('may have been applied').waitFor()
+    const json = { error: { code: 'UNAUTHENTICATED', message: 'The session has ended.' } }
+    await page.route(/api\/v1\/topics/, async (route) => route.fulfill({ status: 401, json }), {
+      times: 1,
+    })
+    await page.getByLabel('User').fill('admin')
+    await page.locator('[type=password]').fill(password)
+    await page.getByRole('button', { name: 'Log in' }).click()
+    await dialog.getByText('may have been applied').waitFor()
+    await save()
+    await page.getByText('Produce: done, at offset 0').waitFor()
+    expect(await client.admin.listOffsets('relogin', { type: 'latest' })).toMatchObject([
+      { offset: 1 },
+    ])
+  })
+
+  test('a change that fails after its dialog was closed is reported', async () => {
+    await open('topics/orders', 'Produce')
+    await dialog.getByLabel('Value', { exact: true }).fill('slow')
+    const closed = Promise.withResolvers<undefined>()
+    await page.route(/previewId/, async (route) => closed.promise.then(async () => route.abort()), {
+      times: 1,
+    })
+    await submit()
+    await dialog.getByRole('button', { name: 'Close' }).click()
+    await dialog.waitFor({ state: 'detached' })
+    closed.resolve(undefined)
+    await expect
+      .poll(async () => page.locator('.toast').innerText(), polling)
+      .toMatch(/^Produce: .*may have been applied/)
+  })
+
+  test('a scheduled record is delivered now, without a choice of groups', async () => {
+    await client.admin.createTopic('reminders', { partitions: 1 })
+    await using producer = client.producer()
+    await producer.send('reminders', { value: 'later', delayMs: 3_600_000 })
+    await open('queues/reminders', 'Deliver now')
+    await dialog.getByText('Delivers the record').waitFor()
+    expect(await field('Send to').count()).toBe(0)
+    await save()
+    await expect
+      .poll(async () => client.admin.listOffsets('reminders', { type: 'latest' }), polling)
+      .toMatchObject([{ offset: 1 }])
+  })
 })

@@ -57,11 +57,24 @@ interface Failure {
   readonly lost?: Confirmation
 }
 
-const lostResponse =
-  'The node did not respond, so the change may have been applied. Press the button again to find out: it is not applied twice.'
+/** The state of the open dialog. It outlives the component, which a login replaces while an outcome may be unknown. */
+interface Form {
+  readonly change: Change
+  readonly values: Signal<Values>
+  readonly isBusy: Signal<boolean>
+  readonly failure: Signal<Failure | undefined>
+}
 
-const open = signal<Change | undefined>(undefined)
+const mayBeApplied = 'The node did not respond, so the change may have been applied.'
+const lostResponse = `${mayBeApplied} Press the button again to find out: it is not applied twice.`
+
+const open = signal<Form | undefined>(undefined)
 const done = signal('')
+
+function openDialog(change: Change): void {
+  const values = signal(initialValues(change.fields ?? {}))
+  open.value = { change, values, isBusy: signal(false), failure: signal(undefined) }
+}
 
 /** A button that opens the dialog. Renders nothing if the node does not allow changes. */
 export function ChangeButton<E extends ChangeName, N extends string = never>(
@@ -75,7 +88,9 @@ export function ChangeButton<E extends ChangeName, N extends string = never>(
       type="button"
       class={look}
       aria-label={label === undefined ? undefined : `${label}: ${escapeControls(title)}`}
-      onClick={() => (open.value = props)}
+      onClick={() => {
+        openDialog(props)
+      }}
     >
       {label ?? title}
     </button>
@@ -91,7 +106,9 @@ export function EditButton<E extends ChangeName, N extends string>(props: {
   const { title, load } = props
   const edit = (): void => {
     load().then(
-      (change) => (open.value = { ...change, title }),
+      (change) => {
+        openDialog({ ...change, title })
+      },
       (cause: unknown) => (done.value = escapeControls(`${title}: ${apiErrorOf(cause).message}`)),
     )
   }
@@ -121,7 +138,7 @@ export function Changes(): VNode {
   }, [])
   return (
     <>
-      {open.value !== undefined && <Dialog key={open.value} change={open.value} />}
+      {open.value !== undefined && <Dialog key={open.value} form={open.value} />}
       <div class="toast" role="status">
         {done.value}
       </div>
@@ -129,20 +146,22 @@ export function Changes(): VNode {
   )
 }
 
-function Dialog({ change }: { readonly change: Change }): VNode {
+function Dialog({ form }: { readonly form: Form }): VNode {
+  const { change, values } = form
+  const [isBusy, failure] = [form.isBusy.value, form.failure.value]
   const { title, fields = {} } = change
   const dialog = useRef<HTMLDialogElement>(null)
-  const values = useSignal(initialValues(fields))
   const confirmation = useSignal('')
   const preview = usePreview(change, values.value)
   const { change: shown } = preview.value?.values === values.value ? preview.value : {}
-  const { isBusy, failure, confirm } = useConfirmation(change, values)
+  const isSent = isBusy || failure?.lost !== undefined
   const confirmText = change.confirmText ?? preview.value?.change?.confirmText ?? ''
   useEffect(() => dialog.current?.showModal(), [])
-  const isReady = shown !== undefined && ['', confirmation.value].includes(confirmText) && !isBusy
+  const isReady =
+    (shown !== undefined || isSent) && ['', confirmation.value].includes(confirmText) && !isBusy
   const submit = (event: Event): void => {
     event.preventDefault()
-    if (isReady) confirm(shown, () => dialog.current?.close())
+    if (isReady) confirm(form, shown, () => dialog.current?.close())
   }
   return (
     <dialog ref={dialog} aria-labelledby="change-title" onClose={() => (open.value = undefined)}>
@@ -153,7 +172,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
             key={name}
             field={field}
             value={values.value[name] ?? ''}
-            isLocked={isBusy || failure?.lost !== undefined}
+            isLocked={isSent}
             set={(text) => (values.value = { ...values.value, [name]: text })}
           />
         ))}
@@ -174,7 +193,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
         )}
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
-            Cancel
+            {isSent ? 'Close' : 'Cancel'}
           </button>
           <button
             type="submit"
@@ -189,47 +208,45 @@ function Dialog({ change }: { readonly change: Change }): VNode {
   )
 }
 
-function useConfirmation(
-  change: Change,
-  values: Signal<Values>,
-): {
-  readonly isBusy: boolean
-  readonly failure: Failure | undefined
-  readonly confirm: (shown: ChangeView, close: () => void) => void
-} {
-  const isBusy = useSignal(false)
-  const failure = useSignal<Failure | undefined>(undefined)
-  const confirm = ({ previewId = '', snapshot }: ChangeView, close: () => void): void => {
-    const sent = values.value
-    const request = requestOf(change, sent)
-    const { lost } = failure.value ?? {}
-    const limited = snapshot !== undefined && { input: { ...request.input, snapshot } }
-    const confirmation = lost ?? { ...request, ...limited, previewId }
-    const confirms = { previewId: confirmation.previewId, repeat: lost !== undefined }
-    isBusy.value = true
-    callApi(change.endpoint, { ...confirmation, confirms }).then(
-      (result) => {
-        done.value = escapeControls(outcomeOf(change, result))
-        close()
-        if (change.next !== undefined) location.hash = change.next(sent)
-        changeCount.value += 1
-      },
-      (cause: unknown) => {
-        const { status, message, isResponseLost } = apiErrorOf(cause)
-        isBusy.value = false
-        // The node reports a failed or unknown outcome with 409. Any other error is about the repeat itself.
-        if (isResponseLost || (lost !== undefined && status !== 409)) {
-          const text = isResponseLost ? lostResponse : `${lostResponse} ${message}`
-          failure.value = { message: text, lost: confirmation }
-          return
-        }
-        failure.value = { message: withLabels(message, change.fields ?? {}) }
+/** Sends the confirmation of the preview `shown`, or repeats one whose response was lost. */
+function confirm(form: Form, shown: ChangeView | undefined, close: () => void): void {
+  const { change, values, isBusy, failure } = form
+  const { previewId = '', snapshot } = shown ?? {}
+  const sent = values.value
+  const request = requestOf(change, sent)
+  const { lost } = failure.value ?? {}
+  const limited = snapshot !== undefined && { input: { ...request.input, snapshot } }
+  const confirmation = lost ?? { ...request, ...limited, previewId }
+  const confirms = { previewId: confirmation.previewId, repeat: lost !== undefined }
+  isBusy.value = true
+  callApi(change.endpoint, { ...confirmation, confirms }).then(
+    (result) => {
+      done.value = escapeControls(outcomeOf(change, result))
+      changeCount.value += 1
+      if (open.value !== form) return
+      close()
+      open.value = undefined
+      if (change.next !== undefined) location.hash = change.next(sent)
+    },
+    (cause: unknown) => {
+      const { status, message, isResponseLost } = apiErrorOf(cause)
+      // The node reports a failed or unknown outcome with 409. Any other error is about the repeat itself.
+      const isUnknown = isResponseLost || (lost !== undefined && status !== 409)
+      const labelled = withLabels(message, change.fields ?? {})
+      isBusy.value = false
+      if (open.value !== form) {
+        const text = isUnknown ? `${mayBeApplied} Check before you make it again.` : labelled
+        done.value = escapeControls(`${change.title}: ${text}`)
+      } else if (isUnknown) {
+        const text = isResponseLost ? lostResponse : `${lostResponse} ${message}`
+        failure.value = { message: text, lost: confirmation }
+      } else {
+        failure.value = { message: labelled }
         // A preview can be confirmed once, so request another.
         values.value = { ...values.value }
-      },
-    )
-  }
-  return { isBusy: isBusy.value, failure: failure.value, confirm }
+      }
+    },
+  )
 }
 
 function outcomeOf({ title, showsResult }: Change, result: ChangeView): string {
