@@ -98,7 +98,7 @@ function amountOf({ what, baseUnit, factors }: Quantity, label: string, text: st
   throw new Error(`${label} is out of range: ${text} is ${amount} ${baseUnit}.`)
 }
 
-/** Replaces the API's names in an error with labels. A name that is also an ordinary word is replaced only in a path. */
+/** Replaces the API's names in an error with labels. A name that is also an ordinary word is replaced only in a path, or before “takes”. */
 export function withLabels(message: string, fields: Fields): string {
   const labels = new Map(
     Object.entries(fields).map(([key, field]) => [field.apiName ?? key, shortLabel(field)]),
@@ -110,6 +110,7 @@ export function withLabels(message: string, fields: Fields): string {
       /^The body\.(?:records\[0\]\.)?(\S+)/,
       (path, name: string) => labels.get(name) ?? path,
     )
+    .replace(/^[a-z]+(?= takes )/, (name) => labels.get(name) ?? name)
     .replaceAll(/\b[a-z]+[A-Z]\w*(?:\.\w+)?/g, (name) => labels.get(name) ?? name)
 }
 

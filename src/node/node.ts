@@ -307,6 +307,7 @@ export class Node {
         ...(leaderId !== undefined && isSilent !== true && { leaderId }),
         isLeader,
         highWatermark: this.#requireQuorum().highWatermark(),
+        logStartOffset: this.#requireQuorum().startOffset(),
       },
       metadataOffset: this.#images.current().offset,
       isActiveController: this.#controller?.isActive() === true,
@@ -614,6 +615,7 @@ export interface NodeStatus {
     readonly leaderId?: NodeId
     readonly isLeader: boolean
     readonly highWatermark: Offset
+    readonly logStartOffset: Offset
   }
   readonly metadataOffset: Offset
   readonly isActiveController: boolean

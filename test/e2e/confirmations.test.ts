@@ -16,6 +16,7 @@ import {
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
+import { sluice } from '../processes/command.ts'
 import { startLateApplication } from '../processes/late-application.ts'
 import { waitForMetadata, waitForTopic } from '../processes/wait-for-metadata.ts'
 import { WebApi } from '../processes/web-api.ts'
@@ -630,9 +631,49 @@ test('the lag and the reset of a stopped group count a partition that was added 
   await expect
     .poll(async () => (await api.call('GET /groups/{group}', { name })).lag, polling)
     .toBe(53)
+  const lagSample = /^kafka_consumergroup_lag\{consumergroup="widened".* (\d+)$/gm
+  const scrapes = running.status.nodes.map(async ({ http }) =>
+    (await fetch(`http://${http}/metrics`)).text(),
+  )
+  const samples = (await Promise.all(scrapes)).join('\n').matchAll(lagSample)
+  expect(Array.from(samples, ([, lag]) => Number(lag))).toEqual([3, 50])
   const input = { to: 'latest', topic: name }
   const { summary } = await api.call('POST /groups/{group}/reset', { name, input, dryRun: true })
   expect(summary).toContain('skip 53')
+})
+
+test('the dead jobs of one group are neither counted nor deleted for another group of the topic', async () => {
+  const topic = 'shared-dead'
+  await (await failingQueue(topic)).addDead()
+  const name = `${topic}.dead`
+  const countOf = async (group: string) =>
+    (await api.call('GET /dead-letters', { input: { topic, group } }))[0]?.count
+  const remove = async (group: string) =>
+    api.call('POST /topics/{topic}/queue/delete', { name, input: { all: true, group } })
+  await expect.poll(async () => countOf(topic), polling).toBe(1)
+  expect(await countOf('audit')).toBe(0)
+  await expect(remove('audit')).rejects.toThrow('no matching dead-letter record')
+  const cli = ['dlq', 'delete', name, '--all', '--yes', '--json', '--bootstrap', running.bootstrap]
+  expect(JSON.parse((await sluice([...cli, '--group', 'audit'])).stdout)).toMatchObject({
+    count: 0,
+  })
+  expect(await remove(topic)).toMatchObject({ summary: 'Deleted 1 dead-letter record.' })
+})
+
+test('the preview of a preferred election omits a demoted broker, as the election does', async () => {
+  const name = 'demoted-leader'
+  await admin.createTopic(name, { assignments: [[3, 2]] })
+  await admin.demoteBroker(3)
+  try {
+    await expect
+      .poll(async () => (await api.call('GET /topics/{topic}', { name })).partitions, polling)
+      .toMatchObject([{ leader: 2, isr: expect.arrayContaining([3]) as unknown }])
+    const elect = 'POST /topics/{topic}/elect'
+    expect((await api.call(elect, { name, dryRun: true })).summary).toContain('0 partitions')
+    expect(await api.call(elect, { name })).toMatchObject({ isDone: true })
+  } finally {
+    await admin.reinstateBroker(3)
+  }
 })
 
 test('cancelling the delivery of a retry cancels its job', async () => {

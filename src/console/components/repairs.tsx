@@ -33,7 +33,8 @@ export function Repairs(of: { readonly broker?: number; readonly topic?: string 
     ({ topics }) => topic === undefined || topics.includes(topic),
   )
   // The completed repairs are not counted by topic.
-  const { repaired = [], missingBrokers = [] } = (topic === undefined ? value : undefined) ?? {}
+  const repaired = (topic === undefined ? value?.repaired : undefined) ?? []
+  const missingBrokers = value?.missingBrokers ?? []
   if (rows.length + repaired.length + missingBrokers.length === 0) return null
   return (
     <Section title="Repairs">

@@ -21,7 +21,9 @@ export function Quorum(): VNode {
     `epoch ${count(loaded.epoch)}`,
     `${counted(loaded.highWatermark, 'record')} committed`,
     loaded.snapshot === null
-      ? 'no snapshot'
+      ? loaded.logStartOffset === null
+        ? 'snapshot unknown'
+        : 'no snapshot'
       : `snapshot up to ${offset(loaded.snapshot.endOffset)}`,
     <>
       cluster <span class="mono">{loaded.clusterId}</span>

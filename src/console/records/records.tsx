@@ -4,6 +4,7 @@ import type { RecordView, TopicView } from '../../protocol/http/core/views.ts'
 import { Meter, Note, Message, Toggle, useDraft } from '../components/basics.tsx'
 import { updateQuery, route, type Route } from '../route.ts'
 import { clock, count, counted, escapeControls, plainOffset, zone } from '../format.ts'
+import { withLabels } from '../fields.ts'
 import { RecordTable } from './record-table.tsx'
 import { csvOf, lineOf, rawLineOf } from './record-text.ts'
 import { type SearchInput, liveCountMax, type Records, useRecords } from './use-records.ts'
@@ -32,7 +33,7 @@ export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
       <Toolbar partitionCount={topic.partitions.length} reload={records.reload} />
       {reading.error !== undefined && (
         <Note tone="bad">
-          <Message text={reading.error} />
+          <Message text={withLabels(reading.error, { from: { label: 'Offset' } })} />
         </Note>
       )}
       {problem !== undefined && (
@@ -95,7 +96,8 @@ function emptyText(
   { reading }: Records,
   of: { readonly isLive: boolean; readonly topic: TopicView; readonly input: SearchInput },
 ): string {
-  if (of.isLive) return 'Waiting for new records…'
+  if (of.isLive)
+    return reading.isRunning ? 'Waiting for new records…' : 'Paused. New records are not shown.'
   if (reading.isRunning) return 'Reading…'
   if (reading.cursor !== null) return 'No matches yet.'
   if (reading.problems.length > 0) return 'No records in the partitions that could be read.'

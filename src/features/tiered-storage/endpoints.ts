@@ -29,6 +29,10 @@ const tieredStorageView = object({
       }),
     ),
   ),
+  missingBrokers: described(
+    'The brokers whose uploads are unknown, because they did not respond.',
+    list(integer),
+  ),
 })
 export type TieredStorageView = Json<typeof tieredStorageView>
 

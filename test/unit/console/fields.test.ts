@@ -51,6 +51,7 @@ test.each([
 
 test.each([
   ['everyMs must be an integer from 1000', 'Interval must be an integer from 1000'],
+  ['partitions takes an integer', 'Total partitions takes an integer'],
   ['rateLimit.max is 0', 'Rate is 0'],
   [
     'The body.partitions is not an integer from 0 to 9. /api/v1/openapi.json describes this API.',

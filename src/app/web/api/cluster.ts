@@ -231,7 +231,11 @@ async function timelineOf(
     .toSorted((one, other) => other.epoch - one.epoch)
     .toSorted((one, other) => other.missingCount - one.missingCount)
     .map(({ name }) => name)
-  const topicShare = Math.min(1, timelineLogLengthMax / cluster.metadataOffset)
+  const { metadataOffset, quorum } = access.shared.started.node.status()
+  const topicShare = Math.min(
+    1,
+    timelineLogLengthMax / Math.max(1, metadataOffset - quorum.logStartOffset),
+  )
   const nodes: readonly ExplainRequest[] = [
     { type: 'controller', name: '' },
     ...cluster.brokers.map(({ id }) => ({ type: 'broker', name: String(id) }) as const),
@@ -241,7 +245,7 @@ async function timelineOf(
     leftOut.add('Broker and controller events require the describe permission on the cluster.')
   const subjects: readonly ExplainRequest[] = [
     ...(canSeeNodes ? nodes : []),
-    ...limited('topic', topics, Math.floor(topicShare * timelineCountMax)),
+    ...limited('topic', topics, Math.ceil(topicShare * timelineCountMax)),
     ...limited(
       'group',
       groups

@@ -4,6 +4,7 @@ import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { rejectDeletion } from '../../../cluster/controller/core/topics/delete-and-grow.ts'
+import { canElectPreferred } from '../../../cluster/controller/core/election/elect-leaders.ts'
 import { throwItemError } from '../../../client/cluster/lost-response.ts'
 import { nodeFeatures } from '../../../features/node.ts'
 import { type ConfigEdit } from '../../../config/retention-cuts.ts'
@@ -130,11 +131,14 @@ export const topicHandlers = {
   'POST /topics/{topic}/elect': async ({ access, name }): Promise<PlannedChange> => {
     const { id, partitions } = await topicOf(access, name)
     await requirePermission(access, 'alter', 'cluster')
+    const { image } = access.shared.configView()
     const moving = partitions
-      .filter(
-        ({ leader, replicas: [first], isr }) =>
-          first !== undefined && first !== leader && isr.includes(first),
-      )
+      .filter(({ partition, leader, replicas: [first] }) => {
+        const registration = image.topics.get(id)?.partitions.at(partition)
+        return (
+          first !== leader && registration !== undefined && canElectPreferred(image, registration)
+        )
+      })
       .map(({ partition }) => ({ topic: name, partition }))
     return {
       summary: `Elects the preferred leader for ${counted(moving.length, 'partition')} of ${name}.`,

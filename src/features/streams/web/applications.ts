@@ -26,7 +26,16 @@ export const applicationHandlers: Pick<Handlers, keyof typeof streamsEndpoints> 
     }
     await requirePermission(access, 'read', 'topic', [dropped, tasks])
     await requirePermission(access, 'write', 'topic', [tasks])
-    const topics = await Promise.all([topicOf(access, dropped), topicOf(access, tasks)])
+    const explainMissing = (cause: unknown): never => {
+      if (!(cause instanceof SluiceError) || cause.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+        throw cause
+      const message = `Application ${name} keeps no dropped records, so none can be replayed. To keep future ones, set droppedRecords: 'keep'.`
+      throw new SluiceError(cause.code, message, { cause })
+    }
+    const topics = await Promise.all([
+      topicOf(access, dropped).catch(explainMissing),
+      topicOf(access, tasks),
+    ])
     return {
       summary: `Gives the records in ${dropped} to their operators again, which correct their results where that is still possible. Each record is applied only once.`,
       command: commandLine('streams replay', [name]),

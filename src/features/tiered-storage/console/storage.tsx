@@ -57,19 +57,21 @@ export function TieredStorage(): VNode {
   )
 }
 
-function Store({ findings, brokers }: TieredStorageView): VNode {
+function Store({ findings, brokers, missingBrokers }: TieredStorageView): VNode {
   const backups = useQuery('GET /backups', {}, 15_000)
   const problem = findings.find(({ ok }) => !ok)
   const newest = backups.value && newestOwn(backups.value)
+  const total = (bytes: readonly number[]): string =>
+    `${missingBrokers.length > 0 ? '≥ ' : ''}${size(sum(bytes))}`
   const tiles = [
     {
       label: 'Remote data',
-      value: size(sum(brokers.map(({ storedBytes }) => storedBytes))),
+      value: total(brokers.map(({ storedBytes }) => storedBytes)),
       detail: 'in the object store',
     },
     {
       label: 'Backlog',
-      value: size(sum(brokers.map(({ waitingBytes }) => waitingBytes))),
+      value: total(brokers.map(({ waitingBytes }) => waitingBytes)),
       detail: 'not yet uploaded',
     },
     {
@@ -88,6 +90,9 @@ function Store({ findings, brokers }: TieredStorageView): VNode {
         <Note tone="bad">
           <Message text={problem.message} />
         </Note>
+      )}
+      {missingBrokers.length > 0 && (
+        <Note tone="warn">The uploads of broker {missingBrokers.join(' and ')} are unknown.</Note>
       )}
       <Tiles tiles={tiles} />
       {problem !== undefined && backups.value === undefined && backups.error !== undefined ? (

@@ -11,7 +11,8 @@ import { type Handlers } from '../../../app/web/api/handlers.ts'
 export const storageHandlers = {
   'GET /tiered-storage': async ({ access }) => {
     await requirePermission(access, 'describe', 'cluster')
-    const directories = (await VisibleStatus.of(access)).directories()
+    const status = await VisibleStatus.of(access)
+    const directories = status.directories()
     const brokers = [...new Set(directories.map(({ broker }) => broker))].flatMap((id) => {
       const states = directories.flatMap((one) => (one.broker === id && one.objectStore) || [])
       const [first] = states
@@ -25,7 +26,10 @@ export const storageHandlers = {
       }
     })
     const findings = checkObjectStore(directories).map(({ isOk: ok, message }) => ({ ok, message }))
-    return { findings, brokers }
+    const missingBrokers = status
+      .brokers()
+      .flatMap(({ id, directories: own }) => (own === null ? id : []))
+    return { findings, brokers, missingBrokers }
   },
 
   'GET /backups': async ({ access }) => {

@@ -172,7 +172,7 @@ function notLedByPreferred(image: MetadataImage): readonly ImagePartition[] {
   )
 }
 
-function canElectPreferred(image: MetadataImage, partition: PartitionRegistration): boolean {
+export function canElectPreferred(image: MetadataImage, partition: PartitionRegistration): boolean {
   const [preferred] = partition.replicas
   return (
     preferred !== undefined &&
