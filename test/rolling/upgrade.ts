@@ -138,7 +138,7 @@ export async function followUpgradeSteps(
       if (node.isFirst) {
         const refusal = await startNode().then(() => undefined, String)
         if (refusal === undefined) return
-        exceptions = /security\.exceptions=[\w,-]+/.exec(refusal)?.[0]
+        exceptions = refusal.match(/security\.exceptions=[\w,-]+/g)?.at(-1)
         assert(exceptions !== undefined, refusal)
       }
       await editConfig(node.dir, (text) => `${text}\n${exceptions ?? ''}\n`)
@@ -159,7 +159,7 @@ export async function followUpgradeSteps(
   })
 }
 
-/** What the program needs on 0.5.0: no transactional ID, and no dead-letter topic. */
+/** What the program needs on 0.5.0: no transactional ID, no dead-letter topic, and no topic of Streams but a changelog. */
 async function grantAsBefore({ admin }: Client): Promise<void> {
   const principal = `User:${shop.username}`
   const own = {
@@ -171,7 +171,9 @@ async function grantAsBefore({ admin }: Client): Promise<void> {
   await admin.acls.add([
     { principal, resourceType: 'topic', name: loadTopic, operation: 'read' },
     { principal, resourceType: 'topic', name: loadTopic, operation: 'write' },
-    { ...own, resourceType: 'topic' },
+    ...['counts', 'ticks', 'app-counts'].map(
+      (name) => ({ ...own, resourceType: 'topic', name: `${own.name}${name}` }) as const,
+    ),
     { ...own, resourceType: 'group' },
   ])
 }
