@@ -654,9 +654,9 @@ test('the dead jobs of one group are neither counted nor deleted for another gro
   expect(await countOf('audit')).toBe(0)
   await expect(remove('audit')).rejects.toThrow('no matching dead-letter record')
   const cli = ['dlq', 'delete', name, '--all', '--yes', '--json', '--bootstrap', running.bootstrap]
-  expect(JSON.parse((await sluice([...cli, '--group', 'audit'])).stdout)).toMatchObject({
-    count: 0,
-  })
+  const env = { SLUICE_USER: 'admin', SLUICE_PASSWORD: password }
+  const { stdout } = await sluice([...cli, '--group', 'audit'], { env })
+  expect(JSON.parse(stdout)).toMatchObject({ count: 0 })
   expect(await remove(topic)).toMatchObject({ summary: 'Deleted 1 dead-letter record.' })
 })
 
