@@ -159,7 +159,7 @@ export async function followUpgradeSteps(
   })
 }
 
-/** What the program needs on 0.5.0: no transactional ID, no dead-letter topic, and no topic of Streams but a changelog. */
+/** What the program needs on 0.5.0: no transactional ID, no dead-letter topic, and no topic for dropped records. */
 async function grantAsBefore({ admin }: Client): Promise<void> {
   const principal = `User:${shop.username}`
   const own = {
@@ -171,7 +171,7 @@ async function grantAsBefore({ admin }: Client): Promise<void> {
   await admin.acls.add([
     { principal, resourceType: 'topic', name: loadTopic, operation: 'read' },
     { principal, resourceType: 'topic', name: loadTopic, operation: 'write' },
-    ...['counts', 'ticks', 'app-counts'].map(
+    ...['counts', 'ticks', 'app-counts', 'app-tasks'].map(
       (name) => ({ ...own, resourceType: 'topic', name: `${own.name}${name}` }) as const,
     ),
     { ...own, resourceType: 'group' },
