@@ -223,6 +223,8 @@ test('a restore includes the topic’s schemas, and is rejected if the registry 
   await using client = new Client({ bootstrap: running.bootstrap })
   const config = { 'remote.storage.enable': 'true' }
   await client.admin.createTopic('counts', { partitions: 1, config })
+  // Earlier tests have restored topics into this cluster, which keeps its registry off.
+  await client.admin.schemas.takeOver()
   await client.producer().send(topic('counts', { value: serde.avro('int') }), { value: 42 })
   await until('the store has the record and the schema', 60_000, async () => {
     const keys = await readdir(directory, { recursive: true }).catch(() => [])

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { Client, RetryAfterError } from '../../src/app/sdk/index.ts'
+import { StreamsApp, StreamsBuilder } from '../../src/features/streams/sdk/index.ts'
 import { type Endpoint } from '../../src/protocol/http/core/endpoint.ts'
 import {
   type ChangeName,
@@ -674,6 +675,19 @@ test('the preview of a preferred election omits a demoted broker, as the electio
   } finally {
     await admin.reinstateBroker(3)
   }
+})
+
+test('a replay names the option of an application that keeps no dropped records', async () => {
+  const name = 'discarding'
+  await createTopic(name)
+  const builder = new StreamsBuilder()
+  builder.stream(client.topic(name)).foreach(() => undefined)
+  const options = { applicationId: `${name}-app`, droppedRecords: 'discard' } as const
+  await using app = new StreamsApp(client, builder.build(), options)
+  await app.start()
+  const replay = async () =>
+    api.call('POST /streams/{application}/replay', { name: options.applicationId }).catch(String)
+  await expect.poll(replay, polling).toContain("droppedRecords: 'keep'")
 })
 
 test('cancelling the delivery of a retry cancels its job', async () => {

@@ -345,6 +345,11 @@ describe.runIf(hasBrowser)('on three nodes', () => {
       await expect
         .poll(async () => (await api.call('GET /topics/{topic}', { name: 'ledger' })).rate, polling)
         .toBeNull()
+      expect((await api.call('GET /tiered-storage')).missingBrokers).toEqual([2, 3])
+      await openPage(page, '#/topics/ledger/partitions')
+      await page.getByText(/The repairs of broker 2.* are unknown/).waitFor()
+      await openPage(page, '#/quorum')
+      await page.getByText('snapshot unknown').waitFor()
 
       // The new leader of the quorum has never heard from node 3.
       await running.cluster.resume(2)
