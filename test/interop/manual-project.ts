@@ -24,7 +24,8 @@ export class Project {
     symlinkSync(join(root, 'node_modules/zod'), join(this.dir, 'node_modules/zod'))
     writeFileSync(join(this.dir, 'package.json'), '{ "type": "module" }')
     for (const code of snippetsOf(page)) {
-      const file = code.slice('// '.length, code.indexOf('\n'))
+      const file = /^\/\/ (\S+)\n/.exec(code)?.[1]
+      if (file === undefined) continue
       writeFileSync(join(this.dir, file), code.replaceAll(/\b3000\b/g, this.#port))
     }
     onTestFinished(async () => {

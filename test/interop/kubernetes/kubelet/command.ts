@@ -30,7 +30,8 @@ export async function runOnKubernetes(names: readonly string[]): Promise<number>
   }
   const directories: string[] = []
   for (const name of programs) directories.push(dirname(await programPath(name)))
-  const env = { ...process.env, PATH: [...directories, process.env['PATH']].join(delimiter) }
+  // They come last, because a system directory among them may have an older Node.js.
+  const env = { ...process.env, PATH: [process.env['PATH'], ...directories].join(delimiter) }
   const { root } = await buildOf(lastRelease)
   const directory = mkdtempSync(join(tmpdir(), 'sluice-kubernetes-'))
   const run = (program: string, ...args: readonly string[]): number =>
