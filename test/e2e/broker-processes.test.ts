@@ -79,6 +79,18 @@ test('both brokers lead partitions, and count as one host', async () => {
   expect((await cli('broker', 'drain', '1')).status).toBe(1)
 })
 
+test('the Helm chart finds the brokers with replicas that a scale-down would remove', async () => {
+  const script = new URL('../../cluster/helm/sluice/scripts/scale-down.mjs', import.meta.url)
+  const { undrainedBrokers } = (await import(script.href)) as {
+    readonly undrainedBrokers: (brokers: unknown, kept: object) => { readonly id: number }[]
+  }
+  const listed = JSON.parse((await cli('broker', 'list', '--json')).stdout) as unknown
+  const idsFor = (kept: object) => undrainedBrokers(listed, kept).map(({ id }) => id)
+  expect(idsFor({ replicas: 2, processes: 2 })).toEqual([])
+  expect(idsFor({ replicas: 2, processes: 1 })).toEqual([1001])
+  expect(idsFor({ replicas: 1, processes: 2 })).toEqual([1, 1001])
+})
+
 test('log verify reads the directories of both brokers', async () => {
   const path = join(nodeDirOf(running.dir, 1), 'data')
   const { status, stdout } = await sluice(['log', 'verify', path])

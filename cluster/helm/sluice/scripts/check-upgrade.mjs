@@ -3,6 +3,7 @@
 // a cluster that is down.
 import { readFileSync } from 'node:fs'
 import { kubernetes, namespacePath, sluice, statefulSetPath } from './clients.mjs'
+import { undrainedBrokers } from './scale-down.mjs'
 import { controllersOf, settingsOf } from './settings.mjs'
 
 const { env } = process
@@ -118,17 +119,11 @@ function removesBrokers({ spec }) {
 }
 
 async function brokerProblems() {
-  const isRemoved = ({ id, machine }) =>
-    machine >= Number(env.BROKER_REPLICAS) || id - machine >= 1000 * Number(env.BROKER_PROCESSES)
-  // An empty broker that is not drained could get a replica before it stops.
-  return (await sluice('broker', 'list'))
-    .filter(
-      (broker) => isRemoved(broker) && (broker.holds.length > 0 || broker.state === 'running'),
-    )
-    .map(
-      ({ id, holds }) =>
-        `Broker ${id} would be removed, but it is not drained (replicas: ${holds.length}). First run: sluice broker drain ${id}`,
-    )
+  const kept = { replicas: Number(env.BROKER_REPLICAS), processes: Number(env.BROKER_PROCESSES) }
+  return undrainedBrokers(await sluice('broker', 'list'), kept).map(
+    ({ id, holds }) =>
+      `Broker ${id} would be removed, but it is not drained (replicas: ${holds.length}). First run: sluice broker drain ${id}`,
+  )
 }
 
 async function voterProblems() {

@@ -38,7 +38,7 @@ subjects:
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "sluice.hookMetadata" . | nindent 2 }}
-data: {{- include "sluice.scripts" (list . (list "check-upgrade.mjs" "settings.mjs" "clients.mjs")) | nindent 2 }}
+data: {{- include "sluice.scripts" (list . (list "check-upgrade.mjs" "scale-down.mjs" "settings.mjs" "clients.mjs")) | nindent 2 }}
   node.yaml: {{ include "sluice.nodeConfig" . | quote }}
 ---
 apiVersion: batch/v1
