@@ -90,7 +90,7 @@ export const kafkaBugs: readonly AcceptedDifference[] = [
       'The lag of a share group whose start offset is beyond the end of the log is 0. Kafka returns a negative number.',
     reason: 'Kafka’s value can be -1, which the protocol defines as unknown.',
     consequence: 'None.',
-    signatures: [/^DescribeShareGroupOffsets \S+ groups\.topics\.partitions\.lag: -\d -> 0$/],
+    signatures: [/^DescribeShareGroupOffsets \S+ groups\.topics\.partitions\.lag: -\d+ -> 0$/],
   },
   {
     difference:
@@ -108,8 +108,15 @@ export const kafkaBugs: readonly AcceptedDifference[] = [
     consequence: 'The other members keep their partitions.',
     signatures: [
       /^ConsumerGroupDescribe joined-without-topics groups\.members\.targetAssignment\.topicPartitions(: present -> absent|\.partitions: \S+ -> \S+)$/,
-      /^ConsumerGroupHeartbeat joined-without-topics (assignment: present -> null|memberEpoch: N -> N\+1)$/,
+      /^ConsumerGroupHeartbeat joined-without-topics (assignment: (present -> null|null -> present)|memberEpoch: N -> N\+1)$/,
     ],
+  },
+  {
+    difference:
+      'A request to shut a Streams application down also lasts if it comes with the join that creates the group. Kafka reports it only in that response.',
+    reason: 'Kafka keeps the request in every other case, so that all members stop.',
+    consequence: 'Members that join before the group is empty stop too.',
+    signatures: [/^StreamsGroupHeartbeat shutdown-at-first-join status\[4\]: absent -> present$/],
   },
   {
     difference:

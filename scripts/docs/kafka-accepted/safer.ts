@@ -14,7 +14,7 @@ export const safer: readonly AcceptedDifference[] = [
     reason: 'The batch may have overtaken one that failed, and would be stored out of order.',
     consequence:
       'After its topic is re-created, a producer gets `NOT_ENOUGH_REPLICAS` once for each partition, and continues.',
-    signatures: [/^Produce (sequence-gap|\S+index=next) \S+errorCode: 0 -> 19$/],
+    signatures: [/^Produce (sequence-gap|\S+index=(next|previous|zero)) \S+errorCode: 0 -> 19$/],
   },
   {
     difference:
@@ -67,11 +67,13 @@ export const safer: readonly AcceptedDifference[] = [
   },
   {
     difference:
-      'A transactional write with an empty transactional ID is rejected. Kafka accepts it if the partition is already in the producer’s transaction.',
+      'A transactional write with an empty or unknown transactional ID is rejected. Kafka accepts it if the partition is already in the producer’s transaction.',
     reason:
       'Otherwise a client could write into a transaction without being authorized for its transactional ID.',
     consequence: 'None for valid requests.',
-    signatures: [/^(Produce|TxnOffsetCommit) transactionalId=empty \S+errorCode: 0 -> 42$/],
+    signatures: [
+      /^(Produce|TxnOffsetCommit) transactionalId=(empty \S+errorCode: 0 -> 42|unknown \S+errorCode: 0 -> 49)$/,
+    ],
   },
   {
     difference:
@@ -153,6 +155,32 @@ export const safer: readonly AcceptedDifference[] = [
   },
   {
     difference:
+      'An acknowledgement that starts at a negative offset is rejected. Kafka applies it from offset 0.',
+    reason:
+      'A client that sends it has lost track of its records, and would accept some that it has not processed.',
+    consequence: 'None for valid requests.',
+    signatures: [
+      /^Share(Fetch|Acknowledge) \S+firstOffset=negative responses\.partitions\.(errorCode|acknowledgeErrorCode): 0 -> 42$/,
+    ],
+  },
+  {
+    difference:
+      'AlterShareGroupOffsets for an unknown group gets `GROUP_ID_NOT_FOUND` if it names no partition of a known topic. Kafka creates the group.',
+    reason: 'A mistyped topic leaves no group behind.',
+    consequence: 'Check the name of the topic.',
+    signatures: [
+      /^AlterShareGroupOffsets topics(\.partitions)?(=empty|\.topicName=(unknown|empty)) errorCode: 0 -> 69$/,
+    ],
+  },
+  {
+    difference:
+      'A streams member that joins without a process ID gets its member ID as one. In Kafka it is empty.',
+    reason: 'Otherwise all such members would count as one process, and get no standby tasks.',
+    consequence: 'None: Kafka Streams always sends a process ID.',
+    signatures: [/^StreamsGroupDescribe no-process-id groups\.members\.processId: "" -> "\w+"$/],
+  },
+  {
+    difference:
       'FindCoordinator rejects the lookup of a share coordinator. Kafka returns a broker.',
     reason:
       'That broker would close the connection at the next request: the share state APIs, which only Kafka’s brokers use, are not served.',
@@ -168,12 +196,12 @@ export const safer: readonly AcceptedDifference[] = [
   },
   {
     difference:
-      'AlterClientQuotas rejects the removal of an unknown quota, and changes nothing for an entity that is listed twice. Kafka reports success for the first, and applies a change while it reports an error for the second.',
+      'AlterClientQuotas rejects the removal of an unknown quota and an entity that names a type twice, and changes nothing for an entity that is listed twice. Kafka reports success for the first two, and applies a change while it reports an error for the third.',
     reason:
       'Kafka’s response does not say what happened: a misspelled quota stays in effect, and a rejected one takes effect.',
     consequence: 'None for valid requests.',
     signatures: [
-      /^AlterClientQuotas entries\.ops\.key=(empty|unknown) entries\.errorCode: 0 -> 42$/,
+      /^AlterClientQuotas entries\.(ops\.key=(empty|unknown)|entity=duplicate) entries\.errorCode: 0 -> 42$/,
     ],
   },
   {

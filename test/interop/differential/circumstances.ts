@@ -108,6 +108,23 @@ const circumstances: readonly Circumstance[] = [
     },
   },
   {
+    label: 'joined-without-topics',
+    difference: /^ConsumerGroupHeartbeat assignment: null -> present$/,
+    holds: ({ request }, _sluice, earlier) => hasJoinedWithoutTopics(request, earlier),
+  },
+  {
+    label: 'shutdown-at-first-join',
+    difference: /^StreamsGroupHeartbeat status\[4\]: /,
+    holds: (_kafka, _sluice, earlier) =>
+      streamsJoinsIn(earlier).at(0)?.['shutdownApplication'] === true,
+  },
+  {
+    label: 'no-process-id',
+    difference: /^StreamsGroupDescribe groups\.members\.processId: /,
+    holds: (_kafka, _sluice, earlier) =>
+      streamsJoinsIn(earlier).some(({ processId }) => processId === null),
+  },
+  {
     label: 'downgrade',
     difference: /^Heartbeat errorCode: 22 /,
     holds: ({ input }, _sluice, earlier) => {
@@ -203,6 +220,14 @@ function heartbeatsIn(earlier: readonly Exchange[], { groupId = '~g' }: Message)
     ({ api, request, response }) =>
       api === 'ConsumerGroupHeartbeat' && request['groupId'] === groupId && isSuccess(response),
   )
+}
+
+/** The requests with which members have joined a streams group. */
+function streamsJoinsIn(earlier: readonly Exchange[]): Message[] {
+  return earlier
+    .filter(({ api, response }) => api === 'StreamsGroupHeartbeat' && isSuccess(response))
+    .map(({ request }) => request)
+    .filter(({ memberEpoch }) => memberEpoch === 0)
 }
 
 /** Whether a commit names a partition that is not in the member's last assignment. */

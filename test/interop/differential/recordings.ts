@@ -33,6 +33,8 @@ const regressionSequences: Readonly<Record<string, number>> = {
   'long-streams-members-10': 15,
   // The assignment epoch of a group that its last member has left.
   'long-consumer-members-3': 4,
+  // A denied group, and a partition that does not exist.
+  'acls-46370423': 71,
 }
 
 export class Recordings {

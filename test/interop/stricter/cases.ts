@@ -49,6 +49,9 @@ export const casesByDifference: Readonly<
   },
   'A pattern subscription never': { reservedPrefix: both('2 partitions') },
   'A share session belongs': 'A share consumer has one connection to each leader.',
+  'An acknowledgement that starts': neverSent,
+  'AlterShareGroupOffsets for an unknown': 'Both products fail a request for an unknown topic.',
+  'A streams member that joins': rejectsNothing,
   'FindCoordinator rejects': neverSent,
   'CreateAcls rejects': {
     hostNameAcl: { java: 'InvalidRequestException', librdkafka: 'INVALID_REQUEST' },

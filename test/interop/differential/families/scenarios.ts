@@ -131,23 +131,60 @@ async function fencedProducerRecovers(s: Session): Promise<unknown> {
   return s.send('EndTxn', commit, { input: 'after-fenced-init', minVersion: 5 })
 }
 
-async function acknowledgeOnAnotherConnection(s: Session): Promise<unknown> {
-  await shareGroupScript(s).setup()
-  await s.send('Produce', produceRequest(s, s.name('a'), 0, { recordCount: 1 }), { isExact: true })
-  const entries = (shareSessionEpoch: number, acknowledgementBatches: Message[]): Message => ({
-    groupId: s.name('g'),
-    memberId: 'x',
-    shareSessionEpoch,
-    topics: [
-      { ...s.topic(s.name('a')), partitions: [{ partitionIndex: 0, acknowledgementBatches }] },
-    ],
-  })
-  const limits = { maxWaitMs: 3000, minBytes: 1, maxBytes: 1e6, maxRecords: 500, batchSize: 500 }
-  await s.send('ShareFetch', { ...entries(0, []), ...limits }, { isExact: true })
-  const accepted = [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }]
-  const options = { input: 'another-connection', lane: 'other' }
-  return s.send('ShareAcknowledge', entries(1, accepted), options)
+const acknowledge =
+  (firstOffset: number, options: Parameters<Session['send']>[2]): Scenario =>
+  async (s) => {
+    await shareGroupScript(s).setup()
+    await s.send('Produce', produceRequest(s, s.name('a'), 0, { recordCount: 1 }), {
+      isExact: true,
+    })
+    const entries = (shareSessionEpoch: number, acknowledgementBatches: Message[]): Message => ({
+      groupId: s.name('g'),
+      memberId: 'x',
+      shareSessionEpoch,
+      topics: [
+        { ...s.topic(s.name('a')), partitions: [{ partitionIndex: 0, acknowledgementBatches }] },
+      ],
+    })
+    const limits = { maxWaitMs: 3000, minBytes: 1, maxBytes: 1e6, maxRecords: 500, batchSize: 500 }
+    await s.send('ShareFetch', { ...entries(0, []), ...limits }, { isExact: true })
+    const accepted = [{ firstOffset, lastOffset: 0, acknowledgeTypes: [1] }]
+    return s.send('ShareAcknowledge', entries(1, accepted), options)
+  }
+
+async function alterShareOffsetsOfNothing(s: Session): Promise<unknown> {
+  return s.send(
+    'AlterShareGroupOffsets',
+    { groupId: s.name('g'), topics: [] },
+    { input: 'topics=empty' },
+  )
 }
+
+/** Creates a streams group with a join that has these fields, and then looks at the member. */
+const joinStreamsGroup =
+  (fields: Message): Scenario =>
+  async (s) => {
+    const [groupId, topic] = [s.name('g'), s.name('a')]
+    await s.createTopics([topic], 1)
+    const member = { groupId, memberId: 'x', activeTasks: [], standbyTasks: [], warmupTasks: [] }
+    const topology = { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: [topic] }] }
+    const join = {
+      memberEpoch: 0,
+      rebalanceTimeoutMs: 120_000,
+      topology,
+      processId: 'process',
+      clientTags: [],
+    }
+    const exact = { isExact: true }
+    const joined = await s.send('StreamsGroupHeartbeat', { ...member, ...join, ...fields }, exact)
+    const { memberEpoch, activeTasks } = joined
+    await s.send(
+      'StreamsGroupHeartbeat',
+      { ...member, memberEpoch, activeTasks, rebalanceTimeoutMs: -1 },
+      exact,
+    )
+    return s.send('StreamsGroupDescribe', { groupIds: [groupId] }, exact)
+  }
 
 /** The last member of the consumer protocol leaves, and another joins before the classic member has rejoined. */
 async function joinDuringDowngrade(s: Session): Promise<unknown> {
@@ -202,8 +239,12 @@ export const scenarios: readonly Scenario[] = [
   tooManyPartitions,
   findShareCoordinator,
   fencedProducerRecovers,
-  acknowledgeOnAnotherConnection,
+  acknowledge(0, { input: 'another-connection', lane: 'other' }),
   joinDuringDowngrade,
+  acknowledge(-1, { input: 'topics.partitions.acknowledgementBatches.firstOffset=negative' }),
+  alterShareOffsetsOfNothing,
+  joinStreamsGroup({ shutdownApplication: true }),
+  joinStreamsGroup({ processId: null }),
 ]
 
 export function scenariosScript(s: Session): Script {

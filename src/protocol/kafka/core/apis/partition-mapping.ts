@@ -65,11 +65,14 @@ export function mapPartitions<T extends NamedTopic, E extends object>(
     entries,
     mapResults: (outcome, toResponse) => {
       let at = 0
+      // Kafka authorizes the group before it looks at any partition.
+      const isDenied = !outcome.ok && outcome.code === 'GROUP_AUTHORIZATION_FAILED'
       return topics.map((topic) => ({
         topic,
         results: topic.partitions.map((partition) => {
           const slot = slots[at++]
-          if (typeof slot !== 'number') return toResponse(partition, slot, undefined)
+          if (typeof slot !== 'number')
+            return toResponse(partition, isDenied ? topLevelErrorOf(outcome) : slot, undefined)
           const result = outcome.ok ? outcome.value.partitions[slot] : undefined
           const error = topLevelErrorOf(outcome) ?? result?.error
           return toResponse(partition, error && errorForClient(topic, error), result)
