@@ -8,7 +8,6 @@ const defaults = { scenario: 'limits', seedCountMax: 30 } as const
 export const queueLimitMutants: readonly Mutant[] = [
   {
     ...defaults,
-    seedCountMax: 5,
     name: 'limits: one job too many of a key is delivered',
     file: `${share}/key-order.ts`,
     find: 'queue.offsets.length > this.concurrency',

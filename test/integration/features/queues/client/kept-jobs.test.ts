@@ -293,7 +293,12 @@ describe("under the cluster's retention.bytes", () => {
     const jobs = await client.jobs<string>('mails', { partitions: 1 })
     await client.admin.createTopic('events', { partitions: 1 })
     const config = { 'retention.bytes': '1000', 'segment.ms': '1000' }
-    await jobs.addMany(numbers(50).map(() => text))
+    // A limit never deletes the only segment.
+    await client.admin.alterConfig({ type: 'topic', name: 'mails' }, { 'segment.ms': '1000' })
+    for (const _ of numbers(5)) {
+      await jobs.addMany(numbers(10).map(() => text))
+      await cluster.advance(10 * minuteMs)
+    }
     for (const name of ['mails', 'events'])
       await client.admin.alterConfig({ type: 'topic', name }, config)
     await cluster.advance(dayMs)
